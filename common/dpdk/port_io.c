@@ -3,6 +3,7 @@
 #include <rte_version.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/long_work.h"
 
@@ -22,9 +23,7 @@ int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err)
 	if (io->senders == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for a port");
 	for (; io->n_senders < port->n_queues; io->n_senders++) {
-		const int code = packet_sender_init(&io->senders[io->n_senders], port->interface, vlan, err);
-		if (code != 0)
-			return code;
+		TRY(packet_sender_init(&io->senders[io->n_senders], port->interface, vlan, err));
 	}
 	return 0;
 }

@@ -12,7 +12,7 @@
 #define LIMIT_ADVERTISED_WEIGHT 100
 #define ADVERTISEMENT_SELECTOR_BYTES 512
 
-enum advertise { ADVERTISE_NONE, ADVERTISE_BGP, ADVERTISE_SEGMENT };
+enum advertise : uint8_t { ADVERTISE_NONE, ADVERTISE_BGP, ADVERTISE_SEGMENT };
 
 // All lists are sorted. An empty list of muxes or peers means all of them.
 struct advertisement {
@@ -25,7 +25,7 @@ struct advertisement {
 	uint32_t n_peers;
 	uint32_t n_communities;
 	uint32_t local_pref; // 0: not set
-	uint8_t by; // enum advertise
+	enum advertise by;
 	uint8_t weight;
 	uint8_t aggregate_bits[2]; // the prefix length of an IPv4 and of an IPv6 route; 0: the VIP's own
 	char selector[ADVERTISEMENT_SELECTOR_BYTES]; // of the VIPs' labels; "": all VIPs

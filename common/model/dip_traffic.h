@@ -10,7 +10,7 @@
 #define TRAFFIC_DEADLINE_MS 4000u // for a handshake: clients retransmit after 1 and 3 s
 #define TRAFFIC_FAILURE_S 60u // a failure is forgotten after so long without another one
 
-enum traffic_source {
+enum traffic_source : uint8_t {
 	TRAFFIC_OF_ENDPOINT,
 	TRAFFIC_OF_SNAT, // counts only begun, open, packets and bytes. The VIP may be the host's outside address
 	TRAFFIC_OF_WHOLE, // a whole VIP has no flows, so it counts only packets and bytes
@@ -21,7 +21,7 @@ struct traffic_key {
 	struct ip_addr dip;
 	uint16_t port; // the endpoint's, or the first of its range; 0 for the other kinds
 	uint8_t protocol; // as in struct endpoint; 0 for the other kinds
-	uint8_t kind; // enum traffic_source
+	enum traffic_source kind;
 };
 
 // Each connection that begins gets exactly one outcome. The numbers are on the wire.

@@ -13,7 +13,7 @@
 #define EXPLAIN_DIPS_MAX 64
 #define EXPLAIN_WORD_BYTES 32
 
-enum explain_verdict {
+enum explain_verdict : uint8_t {
 	EXPLAIN_DROPPED, // `reason` says why
 	EXPLAIN_SENT, // to `to`, and `packet` is what is sent
 	EXPLAIN_DELIVERED, // to the VM of `dip`
@@ -48,7 +48,7 @@ struct explain_dip {
 };
 
 struct explain_answer {
-	uint8_t verdict; // enum explain_verdict
+	enum explain_verdict verdict;
 	char reason[EXPLAIN_WORD_BYTES]; // as the counter drop_<reason> has it; "": none
 	char state[EXPLAIN_WORD_BYTES]; // of a mux: "announcing"
 	struct ip_addr from; // outer addresses of what is sent in a tunnel
@@ -79,7 +79,7 @@ struct explain_answer {
 	struct ip_addr vip; // which the VM's packets leave with; unspecified: with the DIP
 	uint16_t vip_port;
 	struct ip_addr next_hop; // the member to which a VM's packet is tunnelled; unspecified: none
-	uint8_t back; // enum explain_verdict of the VM's answer
+	enum explain_verdict back; // the verdict on the VM's answer
 	char back_reason[EXPLAIN_WORD_BYTES];
 	struct explain_packet outer;
 	// Of a mux the largest shares of the buckets, of an agent the owners of the bucket, the present one first:

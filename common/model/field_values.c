@@ -273,7 +273,6 @@ static int check_items(const struct field *f, const void *object, struct error *
 
 static int check_field(const struct field *f, const void *object, struct error *err)
 {
-	char words[FIELD_WORDS_BYTES];
 	const void *at = (const char *)object + f->offset;
 	switch (f->type) {
 	case FIELD_NUMBER: return f->name == nullptr ? 0 : check_number(f, field_number(f, object), err);
@@ -283,7 +282,7 @@ static int check_field(const struct field *f, const void *object, struct error *
 		if (field_word_of(f->words, field_number(f, object)) != nullptr ||
 		    field_takes_number(f, field_number(f, object)))
 			return 0;
-		return error_set(err, ERR_INVALID, "%s: must be %s", f->name, field_words_format(f->words, words));
+		return error_set(err, ERR_INVALID, "%s: must be %s", f->name, FIELD_WORDS_TEXT(f->words));
 	case FIELD_NAME:
 		if (text_is_name(at))
 			return 0;

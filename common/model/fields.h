@@ -137,6 +137,7 @@ static inline bool field_takes_number(const struct field *f, uint64_t value)
 // Lists the words, as in `"tcp", "udp" or "any"`, in `buf`, which has FIELD_WORDS_BYTES. Returns `buf`.
 #define FIELD_WORDS_BYTES 96
 const char *field_words_format(const struct field_word *words, char *buf);
+#define FIELD_WORDS_TEXT(words) field_words_format(words, (char[FIELD_WORDS_BYTES]){})
 
 // Returns the array of a list field's elements, and sets *ret_n to their number.
 const char *field_items(const struct field *f, const void *object, uint32_t *ret_n);

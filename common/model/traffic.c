@@ -1,6 +1,7 @@
 #include "common/model/traffic.h"
 
 #include "common/base/text.h"
+#include "common/model/value_text.h"
 
 const struct field_word traffic_protocols[] = {
 	{ "tcp", TRAFFIC_TCP }, { "udp", TRAFFIC_UDP }, { "icmp", TRAFFIC_ICMP }, { "sctp", 132 }, { "gre", 47 },
@@ -9,7 +10,6 @@ const struct field_word traffic_protocols[] = {
 
 int traffic_validate(const struct traffic *t, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	const struct ip_prefix *prefix = &t->peers.prefix;
 	if (t->first_port > t->last_port || (t->first_port == 0 && t->last_port != 0))
 		return error_set(err, ERR_INVALID, "ports: %u-%u is not a range of ports", t->first_port, t->last_port);
@@ -18,7 +18,7 @@ int traffic_validate(const struct traffic *t, struct error *err)
 	if (prefix->bits > (ip_addr_is_v4(&prefix->addr) ? 32 : 128))
 		return error_set(err, ERR_INVALID, "prefix: /%u is longer than the address", prefix->bits);
 	if (!ip_prefix_is_clean(prefix))
-		return error_set(err, ERR_INVALID, "prefix: %s has bits beyond its length", ip_prefix_format(prefix, text));
+		return error_set(err, ERR_INVALID, "prefix: %s has bits beyond its length", IP_PREFIX_TEXT(prefix));
 	return 0;
 }
 

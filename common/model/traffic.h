@@ -43,3 +43,4 @@ static inline bool traffic_is_by_number(const struct traffic *t)
 // Writes the protocol and its ports, such as "tcp 80", "udp 5000-5999", "icmp" or "any". Returns `buf`.
 #define TRAFFIC_TEXT_BYTES 24
 const char *traffic_format_service(const struct traffic *t, char buf[TRAFFIC_TEXT_BYTES]);
+#define TRAFFIC_SERVICE_TEXT(t) traffic_format_service(t, (char[TRAFFIC_TEXT_BYTES]){})

@@ -3,6 +3,7 @@
 #include "common/base/sorted.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
+#include "common/model/value_text.h"
 #include "common/model/vip.h"
 
 // The DIP stands between the two parts of the text.
@@ -48,7 +49,6 @@ const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRA
 {
 	const unsigned long long n_failed = f->n_failed;
 	const unsigned long long n = f->n_failed + f->n_served;
-	char dip[IP_ADDR_TEXT_BYTES];
 	char port[24] = "";
 	if (f->dip_port != 0)
 		text_format(port, sizeof port, " port %u", f->dip_port);
@@ -57,8 +57,8 @@ const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRA
 		            "its rate limit drops its clients' packets (%llu of %llu recent packets dropped)", n_failed, n);
 	else
 		text_format(buf, TRAFFIC_FINDING_TEXT_BYTES, "%s%s%s%s (%llu of %llu failed, at %u of %u backends)",
-		            causes[f->cause].before, ip_addr_format(&f->key.dip, dip), port, causes[f->cause].after, n_failed,
-		            n, f->n_failing_dips, f->n_dips);
+		            causes[f->cause].before, IP_ADDR_TEXT(&f->key.dip), port, causes[f->cause].after, n_failed, n,
+		            f->n_failing_dips, f->n_dips);
 	return buf;
 }
 

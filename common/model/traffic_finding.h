@@ -73,9 +73,11 @@ const char *traffic_finding_name(const struct traffic_finding *f);
 
 // Writes the finding's endpoint, such as "203.0.113.10 tcp 80", or its VIP alone. Returns `buf`.
 const char *traffic_finding_format_object(const struct traffic_finding *f, char buf[NAME_BYTES]);
+#define TRAFFIC_FINDING_OBJECT_TEXT(f) traffic_finding_format_object(f, (char[NAME_BYTES]){})
 #define TRAFFIC_FINDING_TEXT_BYTES 224
 // Describes the finding in a sentence, with its counts. Returns `buf`.
 const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRAFFIC_FINDING_TEXT_BYTES]);
+#define TRAFFIC_FINDING_TEXT(f) traffic_finding_format(f, (char[TRAFFIC_FINDING_TEXT_BYTES]){})
 
 // Returns the VIP's first finding that is a fault, or NULL if it has none.
 const struct traffic_finding *traffic_findings_lookup(const struct traffic_findings *list, const struct ip_addr *vip);

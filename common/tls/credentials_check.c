@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
+#include "common/tls/certificate_text.h"
 #include "common/tls/credentials_files.h"
 
 struct check {
@@ -120,26 +121,22 @@ static void check_owner(struct check *c, const struct certificate *is)
 // `whose`: "" of the program's own.
 static void check_dates(struct check *c, const struct certificate *is, const char *file, const char *whose)
 {
-	char time[CERTIFICATE_TIME_BYTES];
 	if (c->now_s >= is->until_s)
-		add(c, false, "%s/%s: %sexpired on %s", c->dir, file, whose, certificate_format_time(is->until_s, time));
+		add(c, false, "%s/%s: %sexpired on %s", c->dir, file, whose, CERTIFICATE_TIME_TEXT(is->until_s));
 	else if (c->now_s < is->from_s)
-		add(c, false, "%s/%s: %sis not valid before %s", c->dir, file, whose,
-		    certificate_format_time(is->from_s, time));
+		add(c, false, "%s/%s: %sis not valid before %s", c->dir, file, whose, CERTIFICATE_TIME_TEXT(is->from_s));
 	else if (c->now_s >= certificate_warn_s(is))
 		add(c, true, "%s/%s: %sexpires in %llu days, on %s; renew it", c->dir, file, whose,
-		    (unsigned long long)certificate_days_left(is, c->now_s), certificate_format_time(is->until_s, time));
+		    (unsigned long long)certificate_days_left(is, c->now_s), CERTIFICATE_TIME_TEXT(is->until_s));
 }
 
 static void check_chain_dates(struct check *c, const STACK_OF(X509) * chain)
 {
-	char name[CERTIFICATE_NAME_BYTES];
 	char whose[CERTIFICATE_NAME_BYTES + 64];
 	for (int i = 1; i < sk_X509_num(chain); i++) {
 		struct certificate authority;
 		certificate_read(sk_X509_value(chain, i), &authority);
-		text_format(whose, sizeof whose, "the certificate of \"%s\" ",
-		            certificate_format_name(authority.subject, name));
+		text_format(whose, sizeof whose, "the certificate of \"%s\" ", CERTIFICATE_NAME_TEXT(authority.subject));
 		check_dates(c, &authority, i + 1 < sk_X509_num(chain) ? "tls.crt" : "ca.crt", whose);
 	}
 }
@@ -147,7 +144,6 @@ static void check_chain_dates(struct check *c, const STACK_OF(X509) * chain)
 // As a peer does it, but for the dates, which are looked at one by one. Managers are clients of each other, too.
 static bool check_signature(struct check *c, const struct certificate *is, int purpose)
 {
-	char name[CERTIFICATE_NAME_BYTES];
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
 	CHECK(context != nullptr && X509_STORE_CTX_init(context, c->authorities, c->certificate, c->chain) == 1);
 	X509_STORE_CTX_set_flags(context, X509_V_FLAG_NO_CHECK_TIME);
@@ -161,7 +157,7 @@ static bool check_signature(struct check *c, const struct certificate *is, int p
 		    purpose == X509_PURPOSE_SSL_SERVER ? "server" : "client");
 	else if (!is_good)
 		add(c, false, "%s/tls.crt: is not signed by a CA in ca.crt, but by \"%s\": %s", c->dir,
-		    certificate_format_name(is->issuer, name), X509_verify_cert_error_string(reason));
+		    CERTIFICATE_NAME_TEXT(is->issuer), X509_verify_cert_error_string(reason));
 	X509_STORE_CTX_free(context);
 	ERR_clear_error();
 	return is_good;

@@ -104,14 +104,13 @@ const char *person_format(const char *stored, char buf[PERSON_SHOWN_BYTES])
 const char *person_format_author(const char *author, size_t size, char buf[PERSON_SHOWN_BYTES])
 {
 	char stored[ACCESS_PERSON_BYTES];
-	char shown[PERSON_SHOWN_BYTES];
 	const char *start = strstr(author, " (");
 	if (start == nullptr || start[strlen(" (")] == '\0')
 		return author;
 	start += strlen(" (");
 	const bool is_whole = strlen(author) + 1 < size;
 	text_format(stored, sizeof stored, "%.*s", (int)strlen(start) - is_whole, start);
-	text_format(buf, PERSON_SHOWN_BYTES, "%.*s%s%s", (int)(start - author), author, person_format(stored, shown),
+	text_format(buf, PERSON_SHOWN_BYTES, "%.*s%s%s", (int)(start - author), author, PERSON_TEXT(stored),
 	            is_whole ? ")" : "...");
 	return buf;
 }

@@ -15,6 +15,7 @@ bool person_encode(const char *name, char ret_stored[ACCESS_PERSON_BYTES]);
 // Decodes a stored name into `buf`, as its owner writes it, and returns `buf`. Characters that could make it pass for
 // another name stay percent-encoded: invisible ones, and Greek or Cyrillic letters beside a Latin one.
 const char *person_format(const char *stored, char buf[PERSON_SHOWN_BYTES]);
+#define PERSON_TEXT(stored) person_format(stored, (char[PERSON_SHOWN_BYTES]){})
 
 // Applies person_format to the name in the author of a version, "tenant/shop (STORED)". An author that fills its `size`
 // counts as truncated. Returns `buf`, or `author` if that names no person.

@@ -6,6 +6,7 @@
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/model/value_text.h"
 
 static bool is_new(const struct host_address *a)
 {
@@ -14,7 +15,6 @@ static bool is_new(const struct host_address *a)
 
 char *saved_ranks_format(const struct host_routes *h, uint64_t boot, struct mono_time now)
 {
-	char dst[IP_PREFIX_TEXT_BYTES];
 	uint32_t n_new = 0;
 	for (uint32_t i = 0; i < h->n && n_new < SAVED_RANKS_MAX; i++)
 		n_new += is_new(&h->addresses[i]);
@@ -29,7 +29,7 @@ char *saved_ranks_format(const struct host_routes *h, uint64_t boot, struct mono
 		if (!is_new(a))
 			continue;
 		end += strlen(end);
-		text_format(end, SAVED_RANK_BYTES, ",%s,%u,%" PRIu64, ip_prefix_format(&a->dst, dst), a->rank, a->rises_at.us);
+		text_format(end, SAVED_RANK_BYTES, ",%s,%u,%" PRIu64, IP_PREFIX_TEXT(&a->dst), a->rank, a->rises_at.us);
 		n_new--;
 	}
 	return text;

@@ -5,6 +5,7 @@
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 
 #define COMMAND_MS 8000
 
@@ -116,11 +117,10 @@ void attach_guard_on_update(struct attach_guard *g, const struct store *store, c
 
 static void note(struct attach_guard *g, const struct dip_info *dip, bool is_undone)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (is_undone)
 		node_trouble_begin(g->troubles, TROUBLE_ATTACHMENT_UNDONE, dip->interface,
 		                   "no manager answered for %d s after %s was attached to it, so the attachment is undone",
-		                   CUT_OFF_MS / 1000, ip_addr_format(&dip->dip, text));
+		                   CUT_OFF_MS / 1000, IP_ADDR_TEXT(&dip->dip));
 	else
 		node_trouble_end(g->troubles, TROUBLE_ATTACHMENT_UNDONE, dip->interface);
 }

@@ -4,6 +4,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/long_work.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 
 #define FRAMES_PER_POLL 1024
 
@@ -14,13 +15,12 @@ static void report_unannounced(struct direct_control *d, const struct agent_conf
 		const enum direct_method method = whole_direct_method(w, c->handles, means);
 		if (method != DIRECT_LACKS_BGP && method != DIRECT_OFF_LINK)
 			continue;
-		char text[IP_ADDR_TEXT_BYTES];
 		struct ip_addr vip;
 		addr_handles_expand(c->handles, w->vip, vip.bytes);
 		const char *no_route = w->announce == ANNOUNCE_SEGMENT ? "asks for the segment" : "the agent has no \"bgp\"";
 		const char *no_arp = method == DIRECT_OFF_LINK ? "; ARP and ND need an address in the host's subnet" : "";
 		node_trouble_begin(d->troubles, TROUBLE_NOT_ANNOUNCED, "bgp", "VIP %s has vm.direct, and %s%s",
-		                   ip_addr_format(&vip, text), no_route, no_arp);
+		                   IP_ADDR_TEXT(&vip), no_route, no_arp);
 		return;
 	}
 	node_trouble_end(d->troubles, TROUBLE_NOT_ANNOUNCED, "bgp");

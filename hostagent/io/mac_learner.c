@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 
 #define COMMAND_MS 8000
 
@@ -31,13 +32,12 @@ void mac_learner_tend(struct mac_learner *l, const struct store *store)
 		const struct agent_dip *dip = &config->dips[i];
 		const struct dip_info *info = dip->port == AGENT_NO_PORT ? nullptr : store_lookup_dip(store, &dip->dip);
 		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip) };
-		char text[MAC_TEXT_BYTES];
 		if (info == nullptr || dip_info_has_mac(info) || dip_info_is_shared(info) || dip->port == config->machine_port)
 			continue;
 		put.dip = *info;
 		if (!find_mac(l, store, dip, &put.dip))
 			continue;
-		log_info("mac-learnt", "vm=%s interface=%s mac=%s", info->vm, info->interface, mac_format(put.dip.mac, text));
+		log_info("mac-learnt", "vm=%s interface=%s mac=%s", info->vm, info->interface, MAC_TEXT(put.dip.mac));
 		code = change_list_append(&request.changes, &put);
 	}
 	if (request.changes.n > 0)

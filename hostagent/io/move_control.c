@@ -6,6 +6,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 
 #define LINKS_MAX (4 * AGENT_PORTS_MAX)
 #define BUSY_BYTES (1u << 20)
@@ -53,7 +54,6 @@ static bool has_port(const struct move_control *c, const char *interface)
 // Into EVENT_CAUSE_BYTES. False: the DIP has none, or is not expected here.
 static bool format_blocker(const struct move_control *c, const struct dip_info *dip, char *buf)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const char *me = c->moves.host;
 	const struct ip_addr *way = dip_info_has_via(dip) ? &dip->via : &dip->dip;
 	if (!dip->move.is_incoming || strcmp(dip->move.other_host, me) != 0)
@@ -78,7 +78,7 @@ static bool format_blocker(const struct move_control *c, const struct dip_info *
 		break;
 	case MOVE_BLOCKER_TUNNEL:
 		text_format(buf, EVENT_CAUSE_BYTES, "IP protocol %d with source %s does not get from %s to %s",
-		            ip_addr_is_v4(&dip->dip) ? IP_PROTO_IPIP : IP_PROTO_IP6, ip_addr_format(way, text), dip->host, me);
+		            ip_addr_is_v4(&dip->dip) ? IP_PROTO_IPIP : IP_PROTO_IP6, IP_ADDR_TEXT(way), dip->host, me);
 		break;
 	}
 	return true;
@@ -303,10 +303,8 @@ static bool run(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
 static bool place(const struct dip_info *dip, void *user)
 {
 	const struct move_control *c = user;
-	char text[IP_ADDR_TEXT_BYTES];
 	const bool is_placed = c->config.place(dip, c->config.user);
-	log_info("dip-switched", "dip=%s vm=%s host=%s placed=%d", ip_addr_format(&dip->dip, text), dip->vm, dip->host,
-	         is_placed);
+	log_info("dip-switched", "dip=%s vm=%s host=%s placed=%d", IP_ADDR_TEXT(&dip->dip), dip->vm, dip->host, is_placed);
 	return is_placed;
 }
 

@@ -5,6 +5,7 @@
 #include "common/io/os/log.h"
 #include "common/io/node/store_file.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "hostagent/core/config/deferred.h"
 
 #define FILE_NAME "deferred"
@@ -153,7 +154,6 @@ void vm_runs_on_link(struct vm_runs *r, bool is_up)
 
 static int defer(struct vm_runs *r, struct change_list *command, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_info step = command->items[0].dip;
 	const int code = deferred_add(&r->deferred, command);
 	if (code == ERR_LIMIT)
@@ -161,7 +161,7 @@ static int defer(struct vm_runs *r, struct change_list *command, struct error *e
 	if (code != 0 || deferred_apply(&r->deferred, r->store) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	log_info(step.move.step == MOVE_START ? "start-deferred" : "stop-deferred", "vm=%s dip=%s", step.vm,
-	         ip_addr_format(&step.dip, text));
+	         IP_ADDR_TEXT(&step.dip));
 	end_trouble(r, &step);
 	save(r);
 	r->on_store(r->user);

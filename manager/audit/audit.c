@@ -8,6 +8,7 @@
 #include "common/base/unicode.h"
 #include "common/io/os/log.h"
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
 #include "common/io/os/workers.h"
 #include "common/tls/trusted_time.h"
 #include "manager/audit/audit_export.h"
@@ -87,9 +88,8 @@ static void put_change(json_t *line, const struct change *before, const struct c
 // For free; NULL: out of memory.
 static char *make_line(const struct job *j, uint32_t item)
 {
-	char time[UTC_TEXT_BYTES];
-	json_t *line = json_pack("{s:s, s:o, s:s, s:I}", "time", utc_format(j->time_ms, time), "who", make_text(j->who),
-	                         "from", j->from, "manager", (json_int_t)j->audit->manager);
+	json_t *line = json_pack("{s:s, s:o, s:s, s:I}", "time", UTC_TEXT(j->time_ms), "who", make_text(j->who), "from",
+	                         j->from, "manager", (json_int_t)j->audit->manager);
 	if (j->entry != 0) {
 		json_object_set_new(line, "entry", json_integer((json_int_t)j->entry));
 		json_object_set_new(line, "item", json_integer(item));

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 
 void line_sort_fini(struct line_sort *s)
@@ -107,9 +108,7 @@ static int spill(struct line_sort *s, struct error *err)
 	s->n_bytes = s->n = s->capacity = 0;
 	struct line_run *run = &s->runs[s->n_runs++];
 	*run = (struct line_run){ .file = file };
-	const int code = line_sort_drain(&moved, write_line, file, err);
-	if (code != 0)
-		return code;
+	TRY(line_sort_drain(&moved, write_line, file, err));
 	return ferror(file) || fseek(file, 0, SEEK_SET) != 0 ? report_file(err) : advance(run, err);
 }
 

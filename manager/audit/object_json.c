@@ -2,20 +2,20 @@
 
 #include "common/io/json/fields_json.h"
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
+#include "common/model/value_text.h"
 #include "common/tls/person.h"
 
 json_t *object_json_of_prefixes(const struct ip_prefix *prefixes, uint32_t n)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < n; i++)
-		json_array_append_new(list, json_string(ip_prefix_format(&prefixes[i], text)));
+		json_array_append_new(list, json_string(IP_PREFIX_TEXT(&prefixes[i])));
 	return list;
 }
 
 json_t *object_json_of_grant(const struct grant *g)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	json_t *tenants = json_array();
 	json_t *verbs = json_array();
 	for (uint32_t i = 0; i < g->n_tenants; i++)
@@ -23,8 +23,8 @@ json_t *object_json_of_grant(const struct grant *g)
 	for (const struct field_word *verb = grant_verbs; verb->text != nullptr; verb++)
 		if ((g->verbs & verb->value) != 0)
 			json_array_append_new(verbs, json_string(verb->text));
-	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "who", identity_format(&g->who, who), "tenants", tenants,
-	                 "prefixes", object_json_of_prefixes(g->dips, g->n_dips), "vip_prefixes",
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "who", IDENTITY_TEXT(&g->who), "tenants", tenants, "prefixes",
+	                 object_json_of_prefixes(g->dips, g->n_dips), "vip_prefixes",
 	                 object_json_of_prefixes(g->vips, g->n_vips), "verbs", verbs, "max_dips",
 	                 g->max_dips != 0 ? json_integer(g->max_dips) : json_null());
 }
@@ -46,11 +46,10 @@ json_t *object_json_of_quota(const struct quota *q)
 
 json_t *object_json_of_pool(const struct pool *pool)
 {
-	char text[ADDR_RANGE_TEXT_BYTES];
 	json_t *ranges = json_array();
 	json_t *tenants = json_array();
 	for (uint32_t i = 0; i < pool->n_ranges; i++)
-		json_array_append_new(ranges, json_string(addr_range_format(&pool->ranges[i], text)));
+		json_array_append_new(ranges, json_string(ADDR_RANGE_TEXT(&pool->ranges[i])));
 	for (uint32_t i = 0; i < pool->n_tenants; i++)
 		json_array_append_new(tenants, json_string(pool->tenants[i].name));
 	json_t *document = json_pack("{s:s, s:o, s:o, s:I}", "pool", pool->name, "addresses", ranges, "tenants", tenants,
@@ -61,15 +60,13 @@ json_t *object_json_of_pool(const struct pool *pool)
 
 static json_t *make_rest(const struct pool_rest *rest)
 {
-	char time[UTC_TEXT_BYTES];
 	return json_pack("{s:s, s:s, s:s, s:s}", "pool", rest->pool, "tenant", rest->tenant, "name", rest->name, "until",
-	                 utc_format(rest->until_ms, time));
+	                 UTC_TEXT(rest->until_ms));
 }
 
 static json_t *make_addr(const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	return ip_addr_is_unspecified(addr) ? nullptr : json_string(ip_addr_format(addr, text));
+	return ip_addr_is_unspecified(addr) ? nullptr : json_string(IP_ADDR_TEXT(addr));
 }
 
 static json_t *make_document(const struct record *record, const void *object)
@@ -81,12 +78,11 @@ static json_t *make_document(const struct record *record, const void *object)
 
 static json_t *make_dip(const struct dip_info *dip)
 {
-	char mac[MAC_TEXT_BYTES];
 	json_t *between = dip_info_is_shared(dip) ? json_array() : nullptr;
 	for (uint32_t i = 0; i < dip->sharing.n_sharers; i++)
 		json_array_append_new(between, make_addr(&dip->sharing.sharers[i]));
 	return json_pack("{s:s, s:s, s:s, s:s*, s:o*, s:s*, s:o*, s:o*}", "host", dip->host, "vm", dip->vm, "interface",
-	                 dip->interface, "mac", dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : nullptr, "via",
+	                 dip->interface, "mac", dip_info_has_mac(dip) ? MAC_TEXT(dip->mac) : nullptr, "via",
 	                 make_addr(&dip->via), "incoming", dip->move.is_incoming ? dip->move.other_host : nullptr,
 	                 "stopped", dip->is_stopped ? json_true() : nullptr, "between", between);
 }
@@ -117,9 +113,8 @@ static json_t *make_network(const struct network *network)
 
 static json_t *make_revocation(const struct standing *s)
 {
-	char time[UTC_TEXT_BYTES];
 	return json_pack("{s:s, s:s*, s:s*}", "state", revocation_status_name(s->state), "revoked",
-	                 s->revoked_ms != 0 ? utc_format(s->revoked_ms, time) : nullptr, "admitted",
+	                 s->revoked_ms != 0 ? UTC_TEXT(s->revoked_ms) : nullptr, "admitted",
 	                 s->admitted[0] != '\0' ? s->admitted : nullptr);
 }
 
@@ -134,39 +129,31 @@ static json_t *make_roles(uint32_t roles)
 
 json_t *object_json_of_token(const struct token *t)
 {
-	char time[UTC_TEXT_BYTES];
 	json_t *prefixes = t->n_prefixes > 0 ? object_json_of_prefixes(t->prefixes, t->n_prefixes) : nullptr;
 	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*, s:s*, s:s*, s:o*}", "id", t->id, "roles",
 	                 make_roles(t->roles), "used", (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires",
-	                 utc_format(t->expires_ms, time), "revoked", t->is_revoked, "creator", "operator/", t->creator,
-	                 "tenant", t->tenant[0] != '\0' ? t->tenant : nullptr, "replaces",
+	                 UTC_TEXT(t->expires_ms), "revoked", t->is_revoked, "creator", "operator/", t->creator, "tenant",
+	                 t->tenant[0] != '\0' ? t->tenant : nullptr, "replaces",
 	                 t->replaces[0] != '\0' ? t->replaces : nullptr, "parent",
 	                 t->parent[0] != '\0' ? t->parent : nullptr, "prefixes", prefixes);
 }
 
 static json_t *with_person(json_t *object, const char *stored)
 {
-	char shown[PERSON_SHOWN_BYTES];
 	if (stored[0] != '\0')
-		json_object_update_new(object,
-		                       json_pack("{s:s, s:s}", "person", stored, "person_name", person_format(stored, shown)));
+		json_object_update_new(object, json_pack("{s:s, s:s}", "person", stored, "person_name", PERSON_TEXT(stored)));
 	return object;
 }
 
 json_t *object_json_of_access(const struct access_token *t)
 {
-	char who[IDENTITY_TEXT_BYTES];
-	char creator[IDENTITY_TEXT_BYTES];
-	char created[UTC_TEXT_BYTES];
-	char expires[UTC_TEXT_BYTES];
-	char previous[UTC_TEXT_BYTES];
-	json_t *token = json_pack(
-		"{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*}", "id", t->id, "name", t->name, "kind",
-		access_kind_name(t->kind), "who", identity_format(&t->who, who), "role", identity_role_name(t->who.role),
-		"tenant", t->who.role == IDENTITY_TENANT ? t->who.name : nullptr, "creator",
-		identity_format(&t->creator, creator), "parent", t->parent[0] != '\0' ? t->parent : nullptr, "created",
-		utc_format(t->created_ms, created), "expires", utc_format(t->expires_ms, expires), "read_only", t->is_read_only,
-		"previous_secret_expires", t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : nullptr);
+	json_t *token =
+		json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*}", "id", t->id, "name", t->name,
+	              "kind", access_kind_name(t->kind), "who", IDENTITY_TEXT(&t->who), "role",
+	              identity_role_name(t->who.role), "tenant", t->who.role == IDENTITY_TENANT ? t->who.name : nullptr,
+	              "creator", IDENTITY_TEXT(&t->creator), "parent", t->parent[0] != '\0' ? t->parent : nullptr,
+	              "created", UTC_TEXT(t->created_ms), "expires", UTC_TEXT(t->expires_ms), "read_only", t->is_read_only,
+	              "previous_secret_expires", t->previous_ends_ms != 0 ? UTC_TEXT(t->previous_ends_ms) : nullptr);
 	return with_person(token, t->person);
 }
 

@@ -1,9 +1,11 @@
 #include "mux/io/updater.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pages.h"
 #include "common/io/os/long_work.h"
+#include "common/model/value_text.h"
 
 void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts *parts)
 {
@@ -214,9 +216,7 @@ static int await_withdrawal(struct updater *u)
 static int assign_slots(struct updater *u)
 {
 	const struct tables_update update = tables_update_of(u);
-	const int code = tables_pair_assign_slots(&u->tables, &update);
-	if (code != 0)
-		return code;
+	TRY(tables_pair_assign_slots(&u->tables, &update));
 	if (!u->is_stopping) {
 		u->parts.on_slots(u->parts.user);
 		vip_announcer_on_freed_slots(u->parts.announcer);
@@ -276,13 +276,12 @@ bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool ha
 // The next leader deletes these marks, too, since their time is over. If memory is short, the next step tries again.
 static void delete_expired_marks(struct updater *u, struct mono_time now)
 {
-	char vip[IP_ADDR_TEXT_BYTES];
 	for (const struct object_key *key; (key = avoidance_find_expired_mark(&u->avoidance, &u->store, now)) != nullptr;) {
 		struct change change = { .key = *key, .is_delete = true };
 		if (tables_change_note(&u->staged.change, &u->store, &change) != 0 || store_apply(&u->store, &change) != 0)
 			return;
 		log_warn("vip-restored", "vip=%s text=\"its time away is over, and there is no leader to restore it\"",
-		         ip_addr_format(&change.key.addr, vip));
+		         IP_ADDR_TEXT(&change.key.addr));
 	}
 }
 

@@ -28,7 +28,7 @@ struct shared_tuple {
 
 // ---- Records ----
 
-enum record_phase {
+enum record_phase : uint8_t {
 	RECORD_OPEN,
 	RECORD_SYN_SENT, // the machine has sent its SYN, or in the next phase its FIN
 	RECORD_FIN_SENT,
@@ -37,7 +37,7 @@ enum record_phase {
 
 // For how many seconds after its last packet a record holds its slot, as a power of two. It stays for longer unless
 // another flow needs the slot. A forged packet can earn no more than HOLD_CALM.
-enum record_hold {
+enum record_hold : uint8_t {
 	HOLD_LOOSE = 3, // a handshake, a connection that has ended, or a single query to a busy port
 	HOLD_BUSY = 6, // a longer datagram flow of a busy port
 	HOLD_DIRECT = 8, // the most for a direct flow that is not remapped
@@ -74,8 +74,8 @@ struct shared_record {
 	uint32_t client_seq; // the sequence number of the client's SYN, and later the one at which its bytes end
 	uint32_t earlier; // 1 + the place of the tuple's previous connection, if that record was still dirty
 	uint16_t vip_port;
-	uint8_t phase; // enum record_phase
-	uint8_t hold; // enum record_hold
+	enum record_phase phase;
+	enum record_hold hold;
 	uint8_t syn_bytes; // the length of the SYN's TCP header
 	uint8_t is_guess; // the flow's SYN was not seen
 	uint8_t is_answered; // the machine has answered this datagram flow

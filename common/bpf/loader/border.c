@@ -7,6 +7,7 @@
 #include "common/io/netlink/bond.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/covered.h"
+#include "common/model/value_text.h"
 
 static const struct ip_addr next_hop = { { SHARED_NEXT_HOP } }; // frames between this machine's programs come from it
 
@@ -91,7 +92,6 @@ bool border_follow(struct border *b, struct filter_set *s, const struct store *s
 
 void border_poll(struct border *b, const struct filter_set *s, struct node_troubles *troubles, uint64_t now_ms)
 {
-	char mac[MAC_TEXT_BYTES];
 	const struct shared_impostors seen = filter_set_read_impostors(s);
 	const bool was_quiet = b->n_frames == 0 || now_ms - b->refused_ms >= BORDER_ALARM_MS;
 	if (seen.n_frames == b->n_frames) {
@@ -104,5 +104,5 @@ void border_poll(struct border *b, const struct filter_set *s, struct node_troub
 	if (was_quiet)
 		node_trouble_begin(troubles, TROUBLE_FOREIGN_MEMBER, "uplink",
 		                   "%s is not a server of this site, but sends from networks.prefixes",
-		                   mac_format((const uint8_t *)seen.mac, mac));
+		                   MAC_TEXT((const uint8_t *)seen.mac));
 }

@@ -7,6 +7,7 @@
 #include <net/if.h>
 #include <sys/ioctl.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/netlink/link_features.h"
 #include "common/io/os/log.h"
@@ -26,9 +27,7 @@ static int find_veth(struct netlink *nl, const char *name, char ret_peer_name[IF
 {
 	struct netlink_link port;
 	text_format(ret_peer_name, IFNAMSIZ, "%s" SHARED_PEER_SUFFIX, name);
-	const int code = netlink_get_link(nl, name, &port, err);
-	if (code != 0)
-		return code;
+	TRY(netlink_get_link(nl, name, &port, err));
 	if (port.peer_index == 0 || port.peer_index != if_nametoindex(ret_peer_name))
 		return error_set(err, ERR_NOT_FOUND, "%s is not the peer of %s", name, ret_peer_name);
 	*ret_veth = (struct veth){ port.index, port.peer_index };

@@ -27,6 +27,7 @@
 #include "common/bpf/loader/tcx.h"
 #include "common/bpf/loader/unread_reports.h"
 #include "common/bpf/loader/xdp.h"
+#include "common/model/value_text.h"
 
 // fd00:a9fe:101::2, next to the default source of health probes.
 static const struct ip_addr hairpin6 = { { 0xfd, 0, 0xa9, 0xfe, 1, 1, [15] = 2 } };
@@ -272,13 +273,11 @@ static bool needs_ip6(const struct shared_uplink *u)
 
 static int check_addresses(struct shared_uplink *u, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	u->needed_ip6 = needs_ip6(u);
 	for (int is_ip6 = 0; is_ip6 <= u->needed_ip6; is_ip6++) {
 		const struct ip_prefix *own = node_config_address(u->node, is_ip6);
 		if (own != nullptr && !netlink_is_local(u->nl, &own->addr))
-			return error_set(err, ERR_INVALID, "the machine does not have the address %s",
-			                 ip_addr_format(&own->addr, text));
+			return error_set(err, ERR_INVALID, "the machine does not have the address %s", IP_ADDR_TEXT(&own->addr));
 	}
 	return 0;
 }

@@ -7,6 +7,7 @@
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "common/model/value_text.h"
 #include "common/model/vip.h"
 
 #define TYPED_BYTES 256 // what stands in the place of an address may be a name
@@ -45,7 +46,6 @@ static void read_name(struct json_reader *r, const struct field *f, char *to)
 static void read_word(struct json_reader *r, const struct field *f, void *to)
 {
 	char text[NAME_BYTES] = "";
-	char words[FIELD_WORDS_BYTES];
 	uint64_t number = field_number(f, to);
 	if (f->unit != nullptr && json_is_number(json_object_get(r->object, f->name))) {
 		json_reader_u64_or(r, f->name, f->least, f->most, &number);
@@ -59,12 +59,12 @@ static void read_word(struct json_reader *r, const struct field *f, void *to)
 	if (word != nullptr)
 		field_set_number(f, to, word->value);
 	else if (f->unit == nullptr)
-		json_reader_fail(r, f->name, "must be %s, got \"%s\"", field_words_format(f->words, words), text);
+		json_reader_fail(r, f->name, "must be %s, got \"%s\"", FIELD_WORDS_TEXT(f->words), text);
 	else if (text_parse_u64(text, f->least, f->most, &number))
 		field_set_number(f, to, number);
 	else
-		json_reader_fail(r, f->name, "must be %s, or a number from %u to %u, got \"%s\"",
-		                 field_words_format(f->words, words), (unsigned)f->least, (unsigned)f->most, text);
+		json_reader_fail(r, f->name, "must be %s, or a number from %u to %u, got \"%s\"", FIELD_WORDS_TEXT(f->words),
+		                 (unsigned)f->least, (unsigned)f->most, text);
 }
 
 static void read_flag(struct json_reader *r, const struct field *f, void *to)
@@ -371,13 +371,12 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 
 static json_t *make_element(const struct field *f, const char *item)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	if (f->type == FIELD_ADDRS)
-		return json_string(ip_addr_format((const struct ip_addr *)item, text));
+		return json_string(IP_ADDR_TEXT((const struct ip_addr *)item));
 	if (f->record == &name_record)
 		return json_string(item);
 	if (!field_lists_objects(f))
-		return json_string(ip_prefix_format((const struct ip_prefix *)item, text));
+		return json_string(IP_PREFIX_TEXT((const struct ip_prefix *)item));
 	json_t *object = json_object();
 	fields_json_put(object, f->record, item);
 	return object;
@@ -429,7 +428,6 @@ static json_t *make_range(const struct field *f, const uint16_t ends[2])
 
 json_t *field_json_make(const struct field *f, const void *from)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	const struct field_word *word;
 	const char *at = (const char *)from + f->offset;
 	if (f->is_replaced != nullptr && f->is_replaced(from))
@@ -448,7 +446,7 @@ json_t *field_json_make(const struct field *f, const void *from)
 		return json_boolean((*at != 0) == (f->type == FIELD_FLAG));
 	case FIELD_NAME:
 	case FIELD_TEXT: return *at != '\0' ? json_string(at) : nullptr;
-	case FIELD_ADDR: return json_string(ip_addr_format((const struct ip_addr *)at, addr));
+	case FIELD_ADDR: return json_string(IP_ADDR_TEXT((const struct ip_addr *)at));
 	case FIELD_PREFIX: return ((const struct optional_prefix *)at)->is_set ? make_element(f, at) : nullptr;
 	case FIELD_RANGE: return make_range(f, (const uint16_t *)at);
 	case FIELD_BLOCK:

@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/log.h"
 #include "common/packet/martian.h"
@@ -234,9 +235,7 @@ static void repair_addresses_and_routes(struct repair *r)
 int kernel_repair_link(struct netlink *nl, struct link_claim *claim, uint32_t *repaired, struct error *err)
 {
 	struct repair r = { .nl = nl, .claim = claim, .err = err };
-	const int code = netlink_get_link_at(nl, claim->index, &r.link, err);
-	if (code != 0)
-		return code;
+	TRY(netlink_get_link_at(nl, claim->index, &r.link, err));
 	if (claim->name[0] != '\0' && strcmp(claim->name, r.link.name) != 0)
 		return error_set(err, ERR_NOT_FOUND, "it is called %s now", r.link.name);
 	text_copy(claim->name, sizeof claim->name, r.link.name);

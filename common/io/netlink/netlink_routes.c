@@ -9,6 +9,7 @@
 #include "common/io/os/long_work.h"
 #include "common/io/netlink/netlink.h"
 #include "common/io/netlink/netlink_request.h"
+#include "common/model/value_text.h"
 
 #define BATCH_BYTES 16384 // of route requests in one system call; their acknowledgements fit the socket
 
@@ -43,10 +44,9 @@ int netlink_change_addr(struct netlink *nl, uint32_t link_index, const struct ip
 	put_addr(nlh, IFA_LOCAL, &addr->addr);
 	put_addr(nlh, IFA_ADDRESS, &addr->addr);
 	int cause = netlink_transact(nl, nlh, nullptr, nullptr);
-	char text[IP_ADDR_TEXT_BYTES];
 	if (cause != 0)
 		return error_set(err, ERR_IO, "cannot %s the address %s: %s", adds ? "add" : "remove",
-		                 ip_addr_format(&addr->addr, text), strerror(cause));
+		                 IP_ADDR_TEXT(&addr->addr), strerror(cause));
 	return 0;
 }
 
@@ -101,12 +101,11 @@ static bool is_done_already(int cause, bool is_removal)
 
 static int fail_route(const struct netlink_route *route, bool is_removal, int cause, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	char gateway[IP_ADDR_TEXT_BYTES] = "";
 	if (route->has_gateway)
 		(void)ip_addr_format(&route->gateway, gateway);
 	return error_set(err, ERR_IO, "cannot %s the route %s/%u%s%s in table %u: %s", is_removal ? "remove" : "add",
-	                 ip_addr_format(&route->dst.addr, text), route->dst.bits, route->has_gateway ? " by " : "", gateway,
+	                 IP_ADDR_TEXT(&route->dst.addr), route->dst.bits, route->has_gateway ? " by " : "", gateway,
 	                 route->table, strerror(cause));
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/netlink/kernel_repair.h"
 #include "common/io/netlink/link_local.h"
@@ -304,9 +305,7 @@ static int claim_tap(struct kernel_watch *w, struct link_claim *tap, struct erro
 {
 	struct netlink_link link;
 	uint32_t ignored = 0;
-	const int code = netlink_get_link_at(w->requests, tap->index, &link, err);
-	if (code != 0)
-		return code;
+	TRY(netlink_get_link_at(w->requests, tap->index, &link, err));
 	kernel_claim_flag(tap->index, IFF_UP, true);
 	kernel_claim_flag(tap->index, IFF_NOARP, (link.flags & IFF_NOARP) != 0);
 	tap->mtu = link.mtu;

@@ -9,6 +9,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/socket_address.h"
 #include "common/model/limits.h"
+#include "common/model/value_text.h"
 
 #define DATAGRAMS_PER_POLL 64
 
@@ -98,13 +99,12 @@ void membership_socket_stop_asking(struct membership_socket *s)
 static void take_denial(const struct membership_socket *s, const struct membership_message *m,
                         const struct sockaddr_storage *from)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_addr source = socket_address_ip(from);
 	if (s->query.nonce == 0 || m->nonce != s->query.nonce)
 		return;
 	for (uint32_t i = 0; i < s->n_muxes; i++) {
 		if (ip_addr_equal(&s->muxes[i], &source)) {
-			s->parts.on_denial(ip_addr_format(&source, text), m->version, s->parts.user);
+			s->parts.on_denial(IP_ADDR_TEXT(&source), m->version, s->parts.user);
 			return;
 		}
 	}
@@ -149,14 +149,13 @@ uint64_t membership_socket_denials_sent(const struct membership_socket *s)
 static void open_socket(struct membership_socket *s, struct family_socket *f, const struct ip_addr *addr)
 {
 	static const int yes = 1;
-	char text[IP_ENDPOINT_TEXT_BYTES];
 	const uint16_t port = s->parts.is_mux ? MEMBERSHIP_PORT : 0;
 	const struct sockaddr_storage own = socket_address_of(addr, port);
 	const int fd = socket(own.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0 || setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes) != 0 ||
 	    bind(fd, (const struct sockaddr *)&own, sizeof own) != 0 || uv_poll_init(s->timer.loop, &f->poll, fd) != 0) {
 		log_warn("membership-not-checked", "address=%s text=\"cannot open the UDP socket: %s\"",
-		         ip_endpoint_format(addr, port, text), strerror(errno));
+		         IP_ENDPOINT_TEXT(addr, port), strerror(errno));
 		if (fd >= 0)
 			close(fd);
 		return;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/rpc/manager_link_parts.h"
 #include "common/model/schema.h"
@@ -157,9 +158,7 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 	copy.schema = SCHEMA_KNOWN;
 	uint8_t *bytes;
 	size_t n;
-	int code = message_encode(&copy, &bytes, &n);
-	if (code != 0)
-		return code;
+	TRY(message_encode(&copy, &bytes, &n));
 	struct pending *p = memory_array(1, sizeof *p + n);
 	if (p == nullptr) {
 		memory_free(bytes);

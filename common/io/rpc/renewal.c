@@ -1,6 +1,7 @@
 #include "common/io/rpc/renewal.h"
 
 #include "common/io/os/log.h"
+#include "common/tls/certificate_text.h"
 
 void renewal_fini(struct renewal *r)
 {
@@ -17,7 +18,6 @@ static void report_failure(struct conn *c, struct error *err)
 bool renewal_on_message(struct renewal *r, struct conn *c, struct credentials *credentials, const struct message *m)
 {
 	struct error err = {};
-	char until[CERTIFICATE_TIME_BYTES];
 	if (m->type == MESSAGE_RENEW_ASK) {
 		renewal_fini(r);
 		if (pki_make_request(&r->request, &err) == 0)
@@ -36,7 +36,7 @@ bool renewal_on_message(struct renewal *r, struct conn *c, struct credentials *c
 		return false;
 	}
 	log_info("certificate-renewed", "until=\"%s\"",
-	         certificate_format_time(credentials_certificate(credentials)->until_s, until));
+	         CERTIFICATE_TIME_TEXT(credentials_certificate(credentials)->until_s));
 	(void)conn_send(c, &(struct message){ .type = MESSAGE_RENEW_REPLY });
 	return true;
 }

@@ -101,8 +101,7 @@ void counter_parse(const char *text, struct counter *c)
 
 bool counter_is(const struct counter *c, const char *text)
 {
-	char buf[COUNTER_TEXT_BYTES];
-	return strcmp(counter_format(c, buf), text) == 0;
+	return strcmp(COUNTER_TEXT(c), text) == 0;
 }
 
 uint64_t counter_value(const struct counter *counters, uint32_t n, const char *text, uint64_t otherwise)

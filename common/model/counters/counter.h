@@ -24,6 +24,7 @@ const char *counter_label_name(const struct counter *c);
 
 // Writes the counter's text, which combines its name and label, into `buf`. Returns `buf`.
 const char *counter_format(const struct counter *c, char buf[COUNTER_TEXT_BYTES]);
+#define COUNTER_TEXT(c) counter_format(c, (char[COUNTER_TEXT_BYTES]){})
 
 // Sets the counter's name and label from its text. A name that is too long for any Ananta program is truncated.
 void counter_parse(const char *text, struct counter *c);

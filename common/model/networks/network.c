@@ -4,6 +4,7 @@
 #include "common/model/field_rows.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/settings.h"
+#include "common/model/value_text.h"
 
 static const struct field route_fields[] = {
 	{ "prefix", .type = FIELD_PREFIX, AS("prefix", network_route, destination), .is_required = true,
@@ -64,37 +65,32 @@ struct ip_addr network_id(const char *tenant, const char *name)
 
 static int check_form(const struct ip_prefix *p, struct error *err)
 {
-	char clean[IP_PREFIX_TEXT_BYTES];
-	char text[IP_PREFIX_TEXT_BYTES];
 	if (p->bits > (ip_addr_is_v4(&p->addr) ? 32 : 128))
 		return error_set(err, ERR_INVALID, "/%u is longer than the address", p->bits);
 	if (!ip_prefix_is_clean(p))
-		return error_set(err, ERR_INVALID, "%s has bits beyond its length; write %s", ip_prefix_format(p, text),
-		                 ip_prefix_format(&(struct ip_prefix){ addr_range_of_prefix(p).first, p->bits }, clean));
+		return error_set(err, ERR_INVALID, "%s has bits beyond its length; write %s", IP_PREFIX_TEXT(p),
+		                 IP_PREFIX_TEXT(&(struct ip_prefix){ addr_range_of_prefix(p).first, p->bits }));
 	return 0;
 }
 
 static int check_unicast(const struct ip_prefix *p, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	const struct ip_prefix link_local = cluster_settings_link_local();
 	const char *problem = ip_addr_problem(&p->addr);
 	if (ip_prefix_contains(&link_local, &p->addr))
 		problem = "it is link-local";
 	if (problem != nullptr)
-		return error_set(err, ERR_INVALID, "%s cannot be used: %s", ip_prefix_format(p, text), problem);
+		return error_set(err, ERR_INVALID, "%s cannot be used: %s", IP_PREFIX_TEXT(p), problem);
 	return 0;
 }
 
 // Checks a prefix against the first `n_subnets` subnets.
 static int check_apart(const struct network *n, uint32_t n_subnets, const struct ip_prefix *p, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
-	char other[IP_PREFIX_TEXT_BYTES];
 	for (uint32_t i = 0; i < n_subnets; i++)
 		if (ip_prefix_overlaps(p, &n->subnets[i]))
-			return error_set(err, ERR_INVALID, "%s overlaps the subnet %s", ip_prefix_format(p, text),
-			                 ip_prefix_format(&n->subnets[i], other));
+			return error_set(err, ERR_INVALID, "%s overlaps the subnet %s", IP_PREFIX_TEXT(p),
+			                 IP_PREFIX_TEXT(&n->subnets[i]));
 	return 0;
 }
 
@@ -135,13 +131,11 @@ static int validate_blocks(const struct network *n, struct error *err)
 
 static int validate_dns(const struct network *n, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t n_of_family[2] = {};
 	for (uint32_t i = 0; i < n->n_dns; i++) {
 		const char *problem = ip_addr_problem(&n->dns[i]);
 		if (problem != nullptr)
-			return error_set(err, ERR_INVALID, "dns[%u]: %s cannot be used: %s", i, ip_addr_format(&n->dns[i], text),
-			                 problem);
+			return error_set(err, ERR_INVALID, "dns[%u]: %s cannot be used: %s", i, IP_ADDR_TEXT(&n->dns[i]), problem);
 		if (++n_of_family[ip_addr_is_v4(&n->dns[i])] > LIMIT_NETWORK_DNS / 2)
 			return error_set(err, ERR_LIMIT, "dns[%u]: a network has at most two resolvers of each family", i);
 	}
@@ -162,13 +156,12 @@ bool network_route_is_wide(const struct network *n, const struct network_route *
 
 static int validate_destination(const struct network *n, uint32_t i, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	const struct ip_prefix *p = &n->routes[i].destination.prefix;
 	if (!n->routes[i].destination.is_set)
 		return error_set(err, ERR_INVALID, "is missing");
 	for (uint32_t k = 0; k < i; k++)
 		if (ip_prefix_compare(p, &n->routes[k].destination.prefix) == 0)
-			return error_set(err, ERR_INVALID, "%s is listed twice", ip_prefix_format(p, text));
+			return error_set(err, ERR_INVALID, "%s is listed twice", IP_PREFIX_TEXT(p));
 	int code = check_form(p, err);
 	if (code != 0 || p->bits == 0 || network_route_is_wide(n, &n->routes[i]))
 		return code;
@@ -178,7 +171,6 @@ static int validate_destination(const struct network *n, uint32_t i, struct erro
 
 static int validate_via(const struct network *n, const struct network_route *r, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const int subnet = network_find_subnet(n, &r->via);
 	const char *problem = "it lies in none of the network's subnets";
 	if (subnet >= 0)
@@ -186,7 +178,7 @@ static int validate_via(const struct network *n, const struct network_route *r, 
 	if (!ip_addr_is_same_family(&r->via, &r->destination.prefix.addr))
 		problem = "it is not of the prefix's family";
 	if (problem != nullptr)
-		return error_set(err, ERR_INVALID, "%s cannot be used: %s", ip_addr_format(&r->via, text), problem);
+		return error_set(err, ERR_INVALID, "%s cannot be used: %s", IP_ADDR_TEXT(&r->via), problem);
 	return 0;
 }
 
@@ -290,11 +282,10 @@ const char *subnet_address_problem(const struct ip_prefix *subnet, const struct 
 const char *network_format_dip(const struct network *n, const struct ip_addr *dip, bool has_tenant,
                                char buf[MEMBER_TEXT_BYTES])
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr address;
 	if (!network_to_address(n, dip, &address))
 		return ip_addr_format(dip, buf);
-	text_format(buf, MEMBER_TEXT_BYTES, "%s%%%s%s%s", ip_addr_format(&address, text), n->name, has_tenant ? "@" : "",
+	text_format(buf, MEMBER_TEXT_BYTES, "%s%%%s%s%s", IP_ADDR_TEXT(&address), n->name, has_tenant ? "@" : "",
 	            has_tenant ? n->tenant : "");
 	return buf;
 }

@@ -119,3 +119,4 @@ const char *subnet_address_problem(const struct ip_prefix *subnet, const struct 
 #define MEMBER_TEXT_BYTES (IP_ADDR_TEXT_BYTES + 2 * NAME_BYTES)
 const char *network_format_dip(const struct network *n, const struct ip_addr *dip, bool has_tenant,
                                char buf[MEMBER_TEXT_BYTES]);
+#define NETWORK_DIP_TEXT(n, dip, has_tenant) network_format_dip(n, dip, has_tenant, (char[MEMBER_TEXT_BYTES]){})

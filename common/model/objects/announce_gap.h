@@ -7,7 +7,7 @@
 #include "common/model/routes/announce.h"
 
 // Statuses carry these numbers, so add new ones at the end.
-enum announce_gap {
+enum announce_gap : uint8_t {
 	GAP_NONE,
 	GAP_UNUSED, // the VIP does not use this method at any mux
 	GAP_NOT_SELECTED,
@@ -49,7 +49,7 @@ const struct announce_gap_row *announce_gap_row(enum announce_gap gap);
 enum announce_gap announce_gap_accept(enum announce_gap gap);
 
 struct announce_gaps {
-	uint8_t segment; // enum announce_gap
+	enum announce_gap segment;
 	uint8_t route;
 };
 

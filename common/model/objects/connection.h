@@ -13,7 +13,7 @@
 #define CONNECTIONS_HOSTS_MAX 4096 // that one request asks
 #define CONNECTIONS_MISSING_MAX 32 // hosts that a reply names
 
-enum connection_direction { CONNECTION_ANY, CONNECTION_INBOUND, CONNECTION_OUTBOUND };
+enum connection_direction : uint8_t { CONNECTION_ANY, CONNECTION_INBOUND, CONNECTION_OUTBOUND };
 
 struct end_filter {
 	struct optional_prefix addrs; // not set: any
@@ -30,7 +30,7 @@ struct connections_request {
 	struct end_filter dip;
 	struct end_filter remote;
 	uint8_t protocol; // 0: any
-	uint8_t direction; // enum connection_direction
+	enum connection_direction direction;
 	uint32_t limit; // 0: only count
 	// The leader sets the rest, whatever a client has sent.
 	uint64_t id;

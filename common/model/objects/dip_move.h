@@ -9,7 +9,7 @@
 #include "common/model/ip_addr.h"
 
 // What a change asks for, in the name of its `host`. No stored DIP has one.
-enum move_step {
+enum move_step : uint8_t {
 	MOVE_NONE,
 	MOVE_PREPARE, // the VM is expected at `interface`
 	MOVE_SWITCH, // it runs here; `number` orders such claims, and 0 is the next one
@@ -22,7 +22,7 @@ enum move_step {
 };
 
 // A VM may run on its new host before its flows have come, because one of the two agents is restarting.
-enum move_wait {
+enum move_wait : uint8_t {
 	MOVE_WAIT_NONE,
 	MOVE_WAIT_LATE, // unknown TCP connections are not reset
 	MOVE_WAIT_EARLY, // nor does a flow begin that could take the place of one that is still to come
@@ -42,9 +42,9 @@ struct dip_move {
 	uint16_t first_slot;
 	struct ip_addr other_locator; // a member's locators on those two hosts; unspecified: it has none there
 	struct ip_addr first_locator;
-	uint8_t wait; // enum move_wait; only the agent of its host sets it, in its own store
+	enum move_wait wait; // only the agent of its host sets it, in its own store
 	bool is_incoming; // it has not switched since it was prepared
-	uint8_t step; // enum move_step
+	enum move_step step;
 	bool takes_interface; // of MOVE_START: the interface is this VM's for certain, so other attachments there are stale
 	bool may_defer; // of MOVE_START at an agent's socket: the VM ran here before, and may start without a leader
 	bool clears_omitted; // of MOVE_START: options end that the last such start named, and this one omits

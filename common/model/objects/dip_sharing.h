@@ -9,7 +9,7 @@
 
 // The request that a change makes. No stored DIP has one. Only the agent of a sharer's host sends the last three, with
 // that sharer as `holder` and without a list.
-enum sharing_step {
+enum sharing_step : uint8_t {
 	SHARING_NONE,
 	SHARING_SET, // creates the address, or replaces its sharers
 	SHARING_ANNOUNCED, // the sharer has announced the address, `claimed_ms` ago
@@ -23,7 +23,7 @@ struct dip_sharing {
 	struct ip_addr sharers[LIMIT_SHARERS];
 	struct ip_addr holder;
 	bool is_claimed; // the holder's VM has the address. Otherwise it only waits there
-	uint8_t step; // enum sharing_step
+	enum sharing_step step;
 };
 
 static inline bool dip_sharing_is_on(const struct dip_sharing *s)

@@ -20,7 +20,7 @@
 
 #define PATHS_SHOWN_MAX 32 // that a mux names when it is asked
 
-enum path_state {
+enum path_state : uint8_t {
 	PATH_UNKNOWN, // no probe has an outcome yet, or none can be sent: the host or the mux has no address of this family
 	PATH_REACHED,
 	PATH_SMALL_ONLY, // small packets arrive, those of full size do not

@@ -13,7 +13,7 @@ enum vip_edit_kind {
 	VIP_EDIT_SERVE,
 };
 
-enum vip_edit_role { VIP_EDIT_ROLE_STAYS, VIP_EDIT_PRIMARY, VIP_EDIT_BACKUP }; // the numbers are on the wire
+enum vip_edit_role : uint8_t { VIP_EDIT_ROLE_STAYS, VIP_EDIT_PRIMARY, VIP_EDIT_BACKUP }; // the numbers are on the wire
 
 struct vip_edit {
 	struct ip_addr vip;
@@ -36,7 +36,7 @@ struct vip_edit {
 	char endpoint[NAME_BYTES]; // "": all endpoints
 	uint16_t port; // 0: it stays, or is that of the endpoint's other DIPs
 	uint16_t weight; // 0: it stays, or is 1
-	uint8_t role; // enum vip_edit_role
+	enum vip_edit_role role;
 };
 
 static inline bool vip_edit_is_of_backend(const struct vip_edit *edit)

@@ -4,6 +4,7 @@
 
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 
 typedef unsigned __int128 addr_number;
 
@@ -64,23 +65,21 @@ static const char *find_problem(const struct addr_range *r)
 
 int addr_range_check(const struct addr_range *r, struct error *err)
 {
-	char text[ADDR_RANGE_TEXT_BYTES];
 	const char *problem = find_problem(r);
 	return problem == nullptr
 	           ? 0
-	           : error_set(err, ERR_INVALID, "%s cannot be used for VIPs: %s", addr_range_format(r, text), problem);
+	           : error_set(err, ERR_INVALID, "%s cannot be used for VIPs: %s", ADDR_RANGE_TEXT(r), problem);
 }
 
 static int parse_prefix(const char *text, struct addr_range *r, struct error *err)
 {
-	char first[IP_ADDR_TEXT_BYTES];
 	struct ip_prefix prefix;
 	if (typed_prefix_parse_any(text, &prefix, err) != 0)
 		return ERR_INVALID;
 	*r = addr_range_of_prefix(&prefix);
 	if (!ip_addr_equal(&r->first, &prefix.addr))
 		return error_set(err, ERR_INVALID, "%s is not the start of a prefix; write %s/%u, or a range FIRST-LAST", text,
-		                 ip_addr_format(&r->first, first), prefix.bits);
+		                 IP_ADDR_TEXT(&r->first), prefix.bits);
 	if (addr_range_size(r) == 1)
 		return 0;
 	const bool is_v4 = ip_addr_is_v4(&r->first);

@@ -17,6 +17,7 @@ NODISCARD int addr_range_parse(const char *text, struct addr_range *ret_range, s
 
 // Writes the range as "A-B", or as "A" for a single address. Returns `buf`.
 const char *addr_range_format(const struct addr_range *r, char buf[ADDR_RANGE_TEXT_BYTES]);
+#define ADDR_RANGE_TEXT(r) addr_range_format(r, (char[ADDR_RANGE_TEXT_BYTES]){})
 
 // Returns ERR_INVALID if the range descends, mixes the families, or has an address that no service can have.
 NODISCARD int addr_range_check(const struct addr_range *r, struct error *err);

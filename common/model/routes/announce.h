@@ -6,7 +6,7 @@
 #include "common/model/settings.h"
 
 // Who passes a mux's routes on.
-enum routing {
+enum routing : uint8_t {
 	ROUTING_UNKNOWN, // the mux is down, or the reader may not know
 	ROUTING_NONE, // its configuration has neither "routes" nor "bgp"
 	ROUTING_OTHER, // it has "routes" and sees no BIRD: there may be static routes, or another daemon
@@ -28,17 +28,19 @@ struct aggregate {
 	bool is_announced;
 };
 
+enum announce_gap : uint8_t; // common/model/objects/announce_gap.h
+
 // All VIPs from `first` to `last`.
 struct vip_run {
 	struct ip_addr first;
 	struct ip_addr last;
 	bool is_on_segment;
-	uint8_t segment_gap; // enum announce_gap
-	uint8_t route_gap;
+	enum announce_gap segment_gap;
+	enum announce_gap route_gap;
 };
 
 // Why a mux's probes do not reach a DIP. Statuses carry these numbers.
-enum unreached_cause {
+enum unreached_cause : uint8_t {
 	UNREACHED_ROUTE, // its host answers other probes
 	UNREACHED_HOST, // the whole path to its host is broken
 	UNREACHED_FAMILY, // the mux has no address in the family of the tunnel
@@ -52,7 +54,7 @@ struct unreached_vip {
 	struct ip_addr dip; // the first unreached one, to which the remaining fields refer
 	struct ip_addr tunnel_dst; // the DIP, its via or its locator
 	char host[NAME_BYTES];
-	uint8_t cause; // enum unreached_cause
+	enum unreached_cause cause;
 };
 
 // An interface of the machine that is up, once for each of its subnets.
@@ -69,7 +71,7 @@ struct listener {
 };
 
 struct announce_status {
-	uint8_t routing; // enum routing
+	enum routing routing;
 	struct optional_prefix subnet; // the mux's address with its prefix length
 	struct optional_prefix subnet6;
 	uint32_t n_network_prefixes; // of its settings: it answers for private VIPs, too

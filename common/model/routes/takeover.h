@@ -13,7 +13,7 @@
 #define TAKEOVER_VERDICT_MS \
 	1500 // beyond the probe's timeout: agents spread first probes, and the result must come here
 
-enum takeover_state {
+enum takeover_state : uint8_t {
 	TAKEOVER_DONE,
 	TAKEOVER_PROBING,
 	TAKEOVER_DOWN, // no backend is healthy
@@ -23,7 +23,7 @@ enum takeover_state {
 struct takeover {
 	uint16_t port; // with the protocol, the key of its endpoint
 	uint8_t protocol;
-	uint8_t state; // enum takeover_state. A new endpoint begins as TAKEOVER_DOWN
+	enum takeover_state state; // a new endpoint begins as TAKEOVER_DOWN
 	bool has_served; // the VIP may have connections at the port
 	struct mono_time probed_at;
 };

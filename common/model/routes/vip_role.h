@@ -9,14 +9,14 @@
 #define VIP_MOVE_CAUSE_BYTES 64
 
 // Why a mux is a worse holder than it could be. Append only.
-enum role_blocker { BLOCKER_NONE, BLOCKER_OUT_OF_SERVICE, BLOCKER_NO_BACKEND, BLOCKER_SOME_BACKENDS, BLOCKER_BARRED };
+enum role_blocker : uint8_t { BLOCKER_NONE, BLOCKER_OUT_OF_SERVICE, BLOCKER_NO_BACKEND, BLOCKER_SOME_BACKENDS, BLOCKER_BARRED };
 
 struct vip_role {
 	struct ip_addr vip;
 	bool is_active;
 	bool is_preferred;
 	bool is_movable; // all live muxes of the subnet have a role for the VIP, and no machine has it on an interface
-	uint8_t blocker; // enum role_blocker
+	enum role_blocker blocker;
 };
 
 // A past move, or a request for one, which has no time and no cause.

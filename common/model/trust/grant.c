@@ -4,6 +4,7 @@
 
 #include "common/model/field_rows.h"
 #include "common/model/limits.h"
+#include "common/model/value_text.h"
 
 const struct field_word grant_verbs[] = {
 	{ "read", GRANT_READ },   { "apply", GRANT_APPLY },       { "delete", GRANT_DELETE },
@@ -28,15 +29,13 @@ const struct record grant_record = { "a grant", RECORD(grant_fields) };
 
 static int validate_prefixes(const char *field, const struct ip_prefix *list, uint32_t n, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	if (n > LIMIT_GRANT_PREFIXES)
 		return error_set(err, ERR_LIMIT, "%s: at most %d prefixes, got %u", field, LIMIT_GRANT_PREFIXES, n);
 	for (uint32_t i = 0; i < n; i++) {
 		if (list[i].bits > (ip_addr_is_v4(&list[i].addr) ? 32 : 128))
 			return error_set(err, ERR_INVALID, "%s: /%u is longer than the address", field, list[i].bits);
 		if (!ip_prefix_is_clean(&list[i]))
-			return error_set(err, ERR_INVALID, "%s: %s has bits beyond its length", field,
-			                 ip_prefix_format(&list[i], text));
+			return error_set(err, ERR_INVALID, "%s: %s has bits beyond its length", field, IP_PREFIX_TEXT(&list[i]));
 	}
 	return 0;
 }

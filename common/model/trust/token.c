@@ -6,6 +6,7 @@
 #include "common/base/siphash.h"
 #include "common/model/field_rows.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 
 static const struct field token_fields[] = {
 	{ .type = FIELD_TEXT, AT(token, id) },
@@ -170,9 +171,7 @@ int join_prefixes_parse(const char *list, struct ip_prefix *prefixes, uint32_t *
 
 const char *join_gateway_url(const struct join_machine *m, char *buf)
 {
-	char endpoint[IP_ENDPOINT_TEXT_BYTES];
-	text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "https://%s",
-	            ip_endpoint_format(&m->addr, (uint16_t)m->gateway_port, endpoint));
+	text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "https://%s", IP_ENDPOINT_TEXT(&m->addr, (uint16_t)m->gateway_port));
 	if (m->gateway_port == 443) // browsers omit it from their origin
 		*strrchr(buf, ':') = '\0';
 	return buf;

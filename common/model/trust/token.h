@@ -37,6 +37,7 @@ static inline bool join_roles_have(uint32_t roles, enum join_role role)
 // Parses a list such as "manager,mux,agent" into a set of roles, or returns ERR_INVALID.
 NODISCARD int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err);
 const char *join_roles_format(uint32_t roles, char *buf);
+#define JOIN_ROLES_TEXT(roles) join_roles_format(roles, (char[JOIN_ROLES_TEXT_BYTES]){})
 const char *join_role_name(enum join_role role);
 
 struct token {

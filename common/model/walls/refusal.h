@@ -4,6 +4,7 @@
 #include <stdint.h>
 
 #include "common/model/ip_addr.h"
+#include "common/model/walls/security_group.h"
 
 #define REFUSALS_KEPT 16 // of each VM
 #define GROUPS_REPORTED_MAX 4096 // by one host
@@ -21,7 +22,7 @@ struct refusal {
 	struct ip_addr remote;
 	uint16_t port; // destination of TCP and UDP; else 0
 	uint8_t protocol;
-	uint8_t direction; // enum rule_direction
+	enum rule_direction direction;
 	char reason[24]; // as the counter drop_<reason> has it
 	uint64_t n_packets;
 	uint64_t age_ms; // of the last one

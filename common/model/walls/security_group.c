@@ -100,13 +100,12 @@ const char *security_group_format(const struct security_group *g, char buf[GROUP
 
 const char *group_rule_format(const struct group_rule *r, char buf[RULE_TEXT_BYTES])
 {
-	char service[TRAFFIC_TEXT_BYTES];
 	char peers[NAME_BYTES + 8] = "anywhere";
 	if (r->traffic.peers.is_set)
 		ip_prefix_format(&r->traffic.peers.prefix, peers);
 	else if (r->group[0] != '\0')
 		text_format(peers, sizeof peers, "group %s", r->group);
 	text_format(buf, RULE_TEXT_BYTES, "%s %s %s %s", rule_directions[r->direction].text,
-	            traffic_format_service(&r->traffic, service), r->direction == RULE_IN ? "from" : "to", peers);
+	            TRAFFIC_SERVICE_TEXT(&r->traffic), r->direction == RULE_IN ? "from" : "to", peers);
 	return buf;
 }

@@ -17,7 +17,7 @@
 #define ROLE_NOTICE_DATED 8u // always set, since an agent of 0.7.0 ignores a notice without it
 
 // The numbers are on the wire. Agents ignore those that they do not know.
-enum backend_role {
+enum backend_role : uint8_t {
 	BACKEND_ROLE_NONE,
 	BACKEND_ROLE_SERVING, // the mux gives it new connections
 	BACKEND_ROLE_UNUSED, // the mux gives them to others, or refuses them

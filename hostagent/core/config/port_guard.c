@@ -5,6 +5,7 @@
 
 #include "common/base/text.h"
 #include "common/model/shared_names.h"
+#include "common/model/value_text.h"
 
 static bool is_same(const char *a, const char *b)
 {
@@ -28,7 +29,6 @@ static bool is_of_sharing(const char *name)
 
 const char *port_guard_judge(const struct host_interfaces *host, const struct port_facts *f, char *buf)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	if (is_uplink(host, f->interface) && strcmp(f->name, f->interface) != 0)
 		text_format(buf, CAUSE_BYTES, "%s is the host's uplink: add %s with `ip link`", f->interface, f->name);
 	else if (is_uplink(host, f->interface))
@@ -44,8 +44,7 @@ const char *port_guard_judge(const struct host_interfaces *host, const struct po
 	else if (f->is_bridge)
 		text_format(buf, CAUSE_BYTES, "%s is a bridge: attach the VM's own interface", f->interface);
 	else if (!ip_addr_is_unspecified(&f->addr))
-		text_format(buf, CAUSE_BYTES, "%s has an address of the host, %s", f->interface,
-		            ip_addr_format(&f->addr, addr));
+		text_format(buf, CAUSE_BYTES, "%s has an address of the host, %s", f->interface, IP_ADDR_TEXT(&f->addr));
 	else
 		return nullptr;
 	return buf;

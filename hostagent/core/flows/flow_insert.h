@@ -92,9 +92,9 @@ static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t
 	struct flow_entry *e = &t->entries[entry_idx];
 	const uint32_t next = e->next_free;
 	if (next != NO_ENTRY) {
-		cache_prefetch(&t->entries[next]);
-		cache_prefetch(&t->handshakes[next]);
-		cache_prefetch(&t->meters[next]);
+		__builtin_prefetch(&t->entries[next]);
+		__builtin_prefetch(&t->handshakes[next]);
+		__builtin_prefetch(&t->meters[next]);
 	}
 	t->free_head = next;
 	e->dip = tuple->dip;

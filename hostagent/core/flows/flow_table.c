@@ -386,8 +386,8 @@ void flow_table_prefetch_removal(const struct flow_table *t, const struct flow_e
 {
 	flow_table_prefetch(t, flow_entry_hash(t, e, FLOW_INBOUND));
 	flow_table_prefetch(t, flow_entry_hash(t, e, FLOW_REPLY));
-	cache_prefetch(&t->handshakes[e - t->entries]);
-	cache_prefetch(&t->meters[e - t->entries]);
+	__builtin_prefetch(&t->handshakes[e - t->entries]);
+	__builtin_prefetch(&t->meters[e - t->entries]);
 }
 
 void flow_entry_turn(const struct flow_table *t, struct flow_entry *e, enum flow_state state)
@@ -464,7 +464,7 @@ static struct flow_entry *take_note(struct flow_table *t)
 {
 	if (t->n_noted - t->n_taken > t->notes_mask + 1)
 		t->n_taken = t->n_noted - t->notes_mask - 1; // the oldest notes were written over
-	cache_prefetch(&t->entries[t->notes[(t->n_taken + 8) & t->notes_mask]]);
+	__builtin_prefetch(&t->entries[t->notes[(t->n_taken + 8) & t->notes_mask]]);
 	struct flow_entry *e = &t->entries[t->notes[t->n_taken++ & t->notes_mask]];
 	return flow_entry_is_evictable(e) ? e : NULL;
 }

@@ -389,16 +389,6 @@ static inline struct flow_tuple flow_entry_tuple(const struct flow_table *t, con
 	};
 }
 
-// Not __builtin_prefetch: GCC 12 takes a function that only prefetches for one without effect, and drops its calls.
-static inline void cache_prefetch(const void *p)
-{
-#ifdef __x86_64__
-	__asm__ volatile("prefetcht0 %0" : : "m"(*(const char *)p));
-#else
-	__asm__ volatile("prfm pldl1keep, [%0]" : : "r"(p));
-#endif
-}
-
 // Multiplies and folds: every bit of both words reaches every bit of the result (Wang Yi's wyhash).
 static inline uint64_t flow_mix(uint64_t a, uint64_t b)
 {
@@ -441,7 +431,7 @@ static inline struct flow_bucket *flow_table_bucket(const struct flow_table *t, 
 // Stage 1: the bucket is on its way.
 static inline void flow_table_prefetch(const struct flow_table *t, uint64_t hash)
 {
-	cache_prefetch(flow_table_bucket(t, hash));
+	__builtin_prefetch(flow_table_bucket(t, hash));
 }
 
 // Which slots hold the signature: two bits per slot, as the byte mask of the comparison gives them.
@@ -488,8 +478,8 @@ static HOT_PATH uint32_t flow_table_prefetch_entry(const struct flow_table *t, u
 	const uint32_t candidate = flow_table_candidate(t, hash);
 	if (candidate == FLOW_NO_CANDIDATE)
 		return candidate;
-	cache_prefetch(&t->entries[candidate]);
-	cache_prefetch(&t->meters[candidate]);
+	__builtin_prefetch(&t->entries[candidate]);
+	__builtin_prefetch(&t->meters[candidate]);
 	return candidate;
 }
 
@@ -499,7 +489,7 @@ static inline uint32_t flow_table_prefetch_entry6(const struct flow_table *t, ui
 	uint32_t candidate = flow_table_prefetch_entry(t, hash);
 	if (candidate == FLOW_NO_CANDIDATE)
 		return candidate;
-	cache_prefetch(&t->addrs6[candidate].remote);
+	__builtin_prefetch(&t->addrs6[candidate].remote);
 	return candidate;
 }
 

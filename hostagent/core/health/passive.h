@@ -7,7 +7,7 @@
 #include "common/packet/signed/role_notice.h"
 
 // Each mode includes the restrictions of those before it.
-enum backend_mode {
+enum backend_mode : uint8_t {
 	MODE_ACTIVE,
 	MODE_FAILED, // its datagrams begin no flow
 	MODE_UNKNOWN, // the agent has just started, so the flows that its predecessor has muted stay muted
@@ -20,7 +20,7 @@ struct passive_backend {
 	struct addr_ref dip;
 	be16 port; // that names the endpoint
 	uint8_t protocol;
-	uint8_t mode; // enum backend_mode
+	enum backend_mode mode;
 };
 
 struct passive_table {

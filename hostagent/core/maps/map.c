@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 #define SLOTS_MIN 4u
 // A smaller table is at most an eighth full, since each collision costs packets a mispredicted branch.
@@ -40,9 +41,7 @@ static int grow(struct map m)
 {
 	char *old = *m.slots;
 	const uint32_t n_old = *m.mask + 1;
-	int code = set_slots(m, n_old * 2);
-	if (code != 0)
-		return code;
+	TRY(set_slots(m, n_old * 2));
 	for (uint32_t i = 0; i < n_old; i++)
 		if (m.kind->is_used(old + i * m.kind->slot_bytes))
 			put(m, old + i * m.kind->slot_bytes);

@@ -36,7 +36,7 @@ struct meter_key {
 	struct addr_ref dip; // 0: the meter is free
 	be16 port;
 	uint8_t protocol;
-	uint8_t kind; // enum traffic_source
+	enum traffic_source kind;
 };
 
 struct meter {

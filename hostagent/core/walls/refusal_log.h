@@ -10,7 +10,7 @@ struct refusal_kind {
 	struct ip_addr remote;
 	uint16_t port;
 	uint8_t protocol;
-	uint8_t direction; // enum rule_direction
+	enum rule_direction direction;
 	uint32_t reason; // enum drop_reason
 };
 

@@ -3,6 +3,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/stored_causes.h"
+#include "common/model/value_text.h"
 #include "hostagent/io/control/control_parts.h"
 
 // ---- Interfaces of VMs ----
@@ -34,7 +35,6 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 		[DIP_NETWORK_CONFLICT] = "another DIP of the interface is not in the same network",
 	};
 	uint8_t mac[6];
-	char text[MAC_TEXT_BYTES];
 	if (dip->problem != DIP_OK)
 		return problems[dip->problem];
 	const char *trouble = data_plane_port_trouble(c->dp, dip->port);
@@ -52,7 +52,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	switch (data_plane_judge_mac(c->dp, dip->port, mac)) {
 	case VM_MAC_SILENT: return "the VM does not answer, so its MAC is unknown";
 	case VM_MAC_OTHER:
-		text_format(buf, CAUSE_BYTES, "the VM has MAC %s: attach it with that one", mac_format(mac, text));
+		text_format(buf, CAUSE_BYTES, "the VM has MAC %s: attach it with that one", MAC_TEXT(mac));
 		return buf;
 	case VM_MAC_FINE:
 	case VM_MAC_SEEN: break;
@@ -117,14 +117,13 @@ static void note_refused(struct control *c)
 static const struct duplicate *find_duplicate(const struct control *c, const struct duplicate *list, uint32_t n,
                                               const char *object)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < n; i++) {
 		const bool is_dip = agent_config_dip_is_local(&c->store, c->config->node.name, &list[i].addr) ||
 		                    direct_vips_is_contested(&c->direct.vips, &list[i]);
 		const bool is_host = ip_addr_equal(&list[i].addr, &c->config->node.address.addr) ||
 		                     ip_addr_equal(&list[i].addr, &c->config->node.address6.addr);
 		if ((is_dip || is_host) && duplicate_is_certain(&list[i], is_dip) &&
-		    strcmp(ip_addr_format(&list[i].addr, text), object) == 0)
+		    strcmp(IP_ADDR_TEXT(&list[i].addr), object) == 0)
 			return &list[i];
 	}
 	return nullptr;
@@ -134,8 +133,6 @@ static void note_duplicates(struct control *c)
 {
 	struct duplicate list[DUPLICATES_MAX];
 	char text[IP_ADDR_TEXT_BYTES];
-	char ours[MAC_TEXT_BYTES];
-	char other[MAC_TEXT_BYTES];
 	const uint32_t n = data_plane_read_duplicates(c->dp, list);
 	for (uint32_t i = c->troubles.list.n; i > 0; i--) {
 		const struct trouble t = c->troubles.list.items[i - 1];
@@ -145,7 +142,7 @@ static void note_duplicates(struct control *c)
 	for (uint32_t i = 0; i < n; i++)
 		if (find_duplicate(c, list, n, ip_addr_format(&list[i].addr, text)) != nullptr)
 			node_trouble_begin(&c->troubles, TROUBLE_DUPLICATE_ADDRESS, text, "%s has this address, and %s has it, too",
-			                   mac_format(list[i].ours.bytes, ours), mac_format(list[i].other.bytes, other));
+			                   MAC_TEXT(list[i].ours.bytes), MAC_TEXT(list[i].other.bytes));
 }
 
 static void note_workers(struct control *c)

@@ -4,6 +4,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "hostagent/io/control/control_parts.h"
 
 static struct mono_time now_of_loop(const struct control *c)
@@ -37,11 +38,9 @@ static void log_mode(const struct mode_entry *e, enum backend_mode before, void 
 	if (e->state.mode == MODE_UNKNOWN || (before == MODE_UNKNOWN && e->state.mode == MODE_ACTIVE))
 		return;
 	const struct probe_endpoint endpoint = endpoint_of(e);
-	char vip[IP_ENDPOINT_TEXT_BYTES];
-	char dip[IP_ADDR_TEXT_BYTES];
 	log_info("backend-mode", "endpoint=%s/%s dip=%s mode=%s unhealthy=%d",
-	         ip_endpoint_format(&endpoint.vip, endpoint.port, vip), protocol_name(endpoint.protocol),
-	         ip_addr_format(&e->dip, dip), names[e->state.mode], is_unhealthy(e, user));
+	         IP_ENDPOINT_TEXT(&endpoint.vip, endpoint.port), protocol_name(endpoint.protocol), IP_ADDR_TEXT(&e->dip),
+	         names[e->state.mode], is_unhealthy(e, user));
 }
 
 // Gives the machine the VIPs with `assign_address` that it serves, and takes the others away.

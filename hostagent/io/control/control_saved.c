@@ -3,6 +3,7 @@
 // The file in state_dir serves the next process, and the boot state on disk serves the next boot. Each has its own
 // saver, so a slow disk does not delay the first.
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/file_access.h"
 #include "common/io/os/log.h"
@@ -67,9 +68,7 @@ int control_start_savers(struct control *c, struct error *err)
 		                                 .on_saved = on_saved,
 		                                 .user = &c->for_restart };
 	c->for_restart.control = c->for_boot.control = c;
-	const int code = state_saver_create(c->loop, &config, &c->for_restart.saver, err);
-	if (code != 0)
-		return code;
+	TRY(state_saver_create(c->loop, &config, &c->for_restart.saver, err));
 	if (!c->config->keeps_boot_state) {
 		store_file_remove_copy(c->config->node.tls_dir);
 		return 0;

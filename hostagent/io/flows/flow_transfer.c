@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 #include "hostagent/core/config/placement.h"
 #include "hostagent/core/path/moves/flow_copy.h"
 
@@ -55,7 +56,6 @@ static bool copy_all(struct data_plane *dp, struct transfer *t, uint32_t from, u
 static void follow_dip(struct data_plane *dp, const struct agent_config *before, struct addr_ref dip,
                        struct addr_handles *handles)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr addr;
 	const uint32_t from = agent_config_shard_of(before, dip);
 	const uint32_t to = agent_config_shard_of(data_plane_get_config(dp), dip);
@@ -68,8 +68,7 @@ static void follow_dip(struct data_plane *dp, const struct agent_config *before,
 	const bool is_complete = t.copy.sent != nullptr && copy_all(dp, &t, from, to, handles);
 	memory_free(t.copy.sent);
 	addr_handles_expand(handles, dip, addr.bytes);
-	log_info("dip-changed-worker", "dip=%s from=%u to=%u all_flows=%d", ip_addr_format(&addr, text), from, to,
-	         is_complete);
+	log_info("dip-changed-worker", "dip=%s from=%u to=%u all_flows=%d", IP_ADDR_TEXT(&addr), from, to, is_complete);
 }
 
 void flow_transfer_follow(struct data_plane *dp, const struct agent_config *before, struct addr_handles *handles)

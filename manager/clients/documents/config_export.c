@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "common/io/os/new_file.h"
+#include "common/model/value_text.h"
 #include "manager/clients/documents/config_files.h"
 #include "manager/clients/documents/config_kinds.h"
 #include "manager/clients/documents/document_dir.h"
@@ -112,7 +113,6 @@ static int write_hidden(const struct export *e, const char *name, json_t *docume
 
 static int write_all_hidden(const struct export *e, const struct store *state, struct export_extent extent)
 {
-	char text[MEMBER_TEXT_BYTES];
 	char name[FILE_NAME_BYTES];
 	int code = 0;
 	json_t *files = json_object();
@@ -128,7 +128,7 @@ static int write_all_hidden(const struct export *e, const struct store *state, s
 		const struct vip_config *vip = store_vip(state, i);
 		const struct network *n = vip_network_lookup(state, vip);
 		text_format(name, sizeof name, "vip-%s.json",
-		            n != nullptr ? network_format_dip(n, &vip->vip, true, text) : ip_addr_format(&vip->vip, text));
+		            n != nullptr ? NETWORK_DIP_TEXT(n, &vip->vip, true) : IP_ADDR_TEXT(&vip->vip));
 		code = is_of(vip->tenant, extent) ? write_hidden(e, name, make_vip(state, vip)) : 0;
 	}
 	return code;

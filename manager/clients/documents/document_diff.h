@@ -17,3 +17,4 @@ json_t *document_diff(const json_t *from, const json_t *to);
 // value is cut. Returns buf.
 #define DOCUMENT_CHANGE_BYTES 400
 const char *document_format_change(const json_t *change, char buf[DOCUMENT_CHANGE_BYTES]);
+#define DOCUMENT_CHANGE_TEXT(change) document_format_change(change, (char[DOCUMENT_CHANGE_BYTES]){})

@@ -1,25 +1,24 @@
 #include "manager/clients/documents/json_values.h"
 
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
+#include "common/model/value_text.h"
 
 json_t *json_from_addr(const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	return json_string(ip_addr_format(addr, text));
+	return json_string(IP_ADDR_TEXT(addr));
 }
 
 json_t *json_from_time(uint64_t ms)
 {
-	char text[UTC_TEXT_BYTES];
-	return ms == 0 ? json_null() : json_string(utc_format(ms, text));
+	return ms == 0 ? json_null() : json_string(UTC_TEXT(ms));
 }
 
 json_t *json_from_counters(const struct counter *counters, uint32_t n)
 {
-	char text[COUNTER_TEXT_BYTES];
 	json_t *object = json_object();
 	for (uint32_t i = 0; i < n; i++)
-		json_object_set_new(object, counter_format(&counters[i], text), json_integer((json_int_t)counters[i].value));
+		json_object_set_new(object, COUNTER_TEXT(&counters[i]), json_integer((json_int_t)counters[i].value));
 	return object;
 }
 

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/io/json/fields_json.h"
 #include "common/model/qualified_name.h"
+#include "common/model/value_text.h"
 #include "common/packet/guest_routes.h"
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/documents/member_dns.h"
@@ -48,34 +49,31 @@ bool network_json_equal(const struct network *document, const struct network *st
 // Wider routes yield to open services.
 static void warn_of_routes(const struct cluster_settings *settings, const struct network *n, json_t *list)
 {
-	char route[IP_PREFIX_TEXT_BYTES];
-	char hidden[IP_PREFIX_TEXT_BYTES];
 	for (uint32_t i = 0; i < n->n_routes; i++) {
 		const struct ip_prefix *prefix = &n->routes[i].destination.prefix;
 		for (const struct open_service *s = settings->open; s < settings->open + settings->n_open; s++)
 			if (prefix->bits > 1 && !network_route_is_wide(n, &n->routes[i]) &&
 			    ip_prefix_overlaps(prefix, &s->traffic.peers.prefix))
-				json_array_append_new(list, json_sprintf("routes[%u]: %s hides the service at %s of walls.open", i,
-				                                         ip_prefix_format(prefix, route),
-				                                         ip_prefix_format(&s->traffic.peers.prefix, hidden)));
+				json_array_append_new(list,
+				                      json_sprintf("routes[%u]: %s hides the service at %s of walls.open", i,
+				                                   IP_PREFIX_TEXT(prefix), IP_PREFIX_TEXT(&s->traffic.peers.prefix)));
 	}
 }
 
 static void warn_of_resolvers(const struct cluster_settings *settings, const struct network *n, json_t *list)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; n->n_dns == 0 && i < settings->n_resolvers; i++)
 		if (network_find_subnet(n, &settings->resolvers[i].address) >= 0)
 			json_array_append_new(
 				list, json_sprintf("subnets: they hide the site's resolver %s, so DHCP does not announce it",
-			                       ip_addr_format(&settings->resolvers[i].address, text)));
+			                       IP_ADDR_TEXT(&settings->resolvers[i].address)));
 	for (uint32_t i = 0; settings->announces_on_segment && i < n->n_dns; i++)
 		if (network_find_subnet(n, &n->dns[i]) < 0 && cluster_settings_find_resolver(settings, &n->dns[i]) < 0)
 			json_array_append_new(
 				list,
 				json_sprintf("dns[%u]: unless %s has a route to networks.prefixes, members need SNAT%s to reach it. "
 			                 "`anantactl resolver enable` sets up a resolver that needs neither",
-			                 i, ip_addr_format(&n->dns[i], text),
+			                 i, IP_ADDR_TEXT(&n->dns[i]),
 			                 settings->translates_open ? "" : " and the setting networks.snat_to_open"));
 }
 
@@ -98,21 +96,19 @@ static void warn_of_guest_routes(const struct network *n, bool is_v4, json_t *li
 json_t *network_json_warnings(const struct cluster_settings *settings, const struct network *n)
 {
 	char subnet[IP_PREFIX_TEXT_BYTES];
-	char hidden[IP_PREFIX_TEXT_BYTES];
-	char service[TRAFFIC_TEXT_BYTES];
 	json_t *list = json_array();
 	for (uint32_t i = 0; n != nullptr && i < n->n_subnets; i++) {
 		ip_prefix_format(&n->subnets[i], subnet);
 		for (const struct open_service *s = settings->open; s < settings->open + settings->n_open; s++)
 			if (ip_prefix_overlaps(&n->subnets[i], &s->traffic.peers.prefix))
 				json_array_append_new(list, json_sprintf("subnets[%u]: %s hides the service %s at %s of walls.open", i,
-				                                         subnet, traffic_format_service(&s->traffic, service),
-				                                         ip_prefix_format(&s->traffic.peers.prefix, hidden)));
+				                                         subnet, TRAFFIC_SERVICE_TEXT(&s->traffic),
+				                                         IP_PREFIX_TEXT(&s->traffic.peers.prefix)));
 		for (uint32_t k = 0; k < n->n_dns; k++)
 			if (ip_prefix_contains(&n->subnets[i], &n->dns[k]))
 				json_array_append_new(list, json_sprintf("subnets[%u]: %s hides the resolver %s, unless that is a VM "
 				                                         "or a private VIP of this network",
-				                                         i, subnet, ip_addr_format(&n->dns[k], hidden)));
+				                                         i, subnet, IP_ADDR_TEXT(&n->dns[k])));
 	}
 	if (n != nullptr) {
 		json_array_append_new(list, member_dns_warn_of_network(n->name));

@@ -1,6 +1,7 @@
 #include "manager/clients/documents/vip_network.h"
 
 #include "common/model/limits.h"
+#include "common/model/value_text.h"
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/documents/vip_json.h"
 
@@ -16,7 +17,6 @@ const struct network *vip_network_lookup(const struct store *networks, const str
 
 static int map_to_dip(const struct network *n, struct ip_addr *addr, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_addr address = *addr;
 	const int subnet = network_find_subnet(n, &address);
 	const char *problem = "it lies in none of the subnets";
@@ -24,7 +24,7 @@ static int map_to_dip(const struct network *n, struct ip_addr *addr, struct erro
 		problem = subnet_address_problem(&n->subnets[subnet], &address);
 	if (problem == nullptr && network_to_dip(n, &address, addr))
 		return 0;
-	return error_set(err, ERR_INVALID, "%s cannot be used in network %s: %s", ip_addr_format(&address, text), n->name,
+	return error_set(err, ERR_INVALID, "%s cannot be used in network %s: %s", IP_ADDR_TEXT(&address), n->name,
 	                 problem != nullptr ? problem : "its subnet has no block");
 }
 
@@ -111,13 +111,12 @@ static uint32_t count_whole_block(const struct ip_prefix *block, const struct vi
 
 static json_t *make_snat_list(const struct network *n, const struct vip_config *vip)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < vip->n_snat_dips;) {
 		const int block = network_find_block(n, &vip->snat_dips[i]);
 		const uint32_t n_whole = block >= 0 ? count_whole_block(&n->blocks[block], vip, i) : 0;
 		if (n_whole > 0)
-			json_array_append_new(list, json_string(ip_prefix_format(&n->subnets[block], text)));
+			json_array_append_new(list, json_string(IP_PREFIX_TEXT(&n->subnets[block])));
 		else
 			json_array_append_new(list, make_address(n, &vip->snat_dips[i]));
 		i += n_whole > 0 ? n_whole : 1;

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/table/operations.h"
 #include "manager/clients/gateway/answer.h"
 #include "manager/clients/gateway/call.h"
@@ -76,7 +77,6 @@ static void answer_change(struct exchange *x, struct call *c)
 	char cookie[SENDER_COOKIE_BYTES];
 	char root_cookie[SENDER_COOKIE_BYTES];
 	char location[ARG_TEXT_MAX];
-	char peer[IP_ADDR_TEXT_BYTES];
 	if (c->result != nullptr && !json_get_flag(c->result, "dry_run")) {
 		http_answer_add(&extra, "Set-Cookie", make_cookie(x, c, cookie));
 		if (strcmp(x->op->name, "session.end") == 0)
@@ -88,7 +88,7 @@ static void answer_change(struct exchange *x, struct call *c)
 	if (x->caller != nullptr) {
 		x->caller->changed_ms = gateway_now_ms(x->gateway);
 		log_info("request", "operation=%s status=%u peer=%s ms=%u", x->op->name, c->reply.status,
-		         ip_addr_format(&c->peer, peer), (unsigned)(x->caller->changed_ms - c->submitted_ms));
+		         IP_ADDR_TEXT(&c->peer), (unsigned)(x->caller->changed_ms - c->submitted_ms));
 	}
 	answer_exchange(x, &c->reply, &extra);
 }

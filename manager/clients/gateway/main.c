@@ -6,6 +6,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
 #include "common/io/node/reload.h"
+#include "common/model/value_text.h"
 #include "manager/clients/gateway/gateway.h"
 #include "manager/clients/http/tls.h"
 
@@ -51,7 +52,6 @@ static int run(struct gateway_config *config, const char *path)
 {
 	struct program p = {};
 	struct error err = {};
-	char address[IP_ENDPOINT_TEXT_BYTES];
 	limit_to_descriptors(config);
 	mallopt(M_ARENA_MAX, 2); // each arena keeps the memory of its largest operation
 	mallopt(M_MMAP_THRESHOLD, 1 << 20); // bodies and answers grow without a copy, and go back to the kernel
@@ -64,8 +64,7 @@ static int run(struct gateway_config *config, const char *path)
 		program_watch_signals(&p.signals, &p.loop, on_signal, &p);
 		reload_start(&p.reload, &p.loop, &(struct reload_hooks){});
 		log_info("started", "listen=%s url=\"%s\" version=%s",
-		         http_listen_is_inherited() ? "inherited"
-		                                    : ip_endpoint_format(&config->listen.addr, config->listen.port, address),
+		         http_listen_is_inherited() ? "inherited" : IP_ENDPOINT_TEXT(&config->listen.addr, config->listen.port),
 		         config->url, ANANTA_VERSION);
 		program_tell_ready();
 	}
@@ -97,7 +96,6 @@ static struct identity read_identity(const struct gateway_config *config)
 
 static int read_config(const char *path, struct gateway_config *config, struct error *err)
 {
-	char text[IDENTITY_TEXT_BYTES];
 	if (gateway_config_read_file(path, config, err) != 0)
 		return err->code;
 	const struct identity who = read_identity(config);
@@ -105,7 +103,7 @@ static int read_config(const char *path, struct gateway_config *config, struct e
 		return 0;
 	return error_set(err, ERR_INVALID,
 	                 "%s: tls: a gateway needs a certificate of the role gateway, but %s has that of %s", path,
-	                 config->tls_dir, identity_format(&who, text));
+	                 config->tls_dir, IDENTITY_TEXT(&who));
 }
 
 // Without the gateway's own certificate the file may be meant for another machine, so that for HTTPS is not required either.

@@ -1,6 +1,7 @@
 #include "manager/clients/gateway/persons.h"
 
 #include "common/io/os/clock.h"
+#include "common/model/value_text.h"
 #include "common/tls/token_text.h"
 #include "manager/clients/rpc/access_client.h"
 
@@ -22,7 +23,6 @@ static bool read_claim(struct exchange *x, const struct sender *sender, struct p
 bool persons_identify(struct exchange *x, const struct sender *sender, struct problem *p)
 {
 	struct gateway *g = x->gateway;
-	char peer[IP_ADDR_TEXT_BYTES];
 	if (g->config->sign_on.n_rules == 0 || sender_has_own_token(sender) ||
 	    !sign_on_find_proxy_secret(http_request_field(x->request, SIGN_ON_TOKEN_HEADER), sender->authorization,
 	                               x->sign_on.proxy_secret))
@@ -36,8 +36,7 @@ bool persons_identify(struct exchange *x, const struct sender *sender, struct pr
 	if (sender_read_token(sender, x->token, p))
 		return true;
 	g->counters.sign_on_refusals++;
-	problem_set(p, 401, "sign_on: %s is not among this gateway's trusted_proxies",
-	            ip_addr_format(&x->request->peer, peer));
+	problem_set(p, 401, "sign_on: %s is not among this gateway's trusted_proxies", IP_ADDR_TEXT(&x->request->peer));
 	text_copy(p->err.field, sizeof p->err.field, "sign_on");
 	return false;
 }
@@ -46,7 +45,6 @@ bool persons_identify(struct exchange *x, const struct sender *sender, struct pr
 
 static int check_proxy(struct api_call *api, const struct identity *wanted)
 {
-	char found[IDENTITY_TEXT_BYTES];
 	struct access_reply reply;
 	if (access_client_get(api->client, nullptr, &reply, &api->err) != 0)
 		return api->err.code;
@@ -55,7 +53,7 @@ static int check_proxy(struct api_call *api, const struct identity *wanted)
 	if (identity_equal(&who, wanted))
 		return 0;
 	return error_set(&api->err, ERR_DENIED, "the proxy's token is that of %s, but must be that of operator/%s",
-	                 identity_format(&who, found), wanted->name);
+	                 IDENTITY_TEXT(&who), wanted->name);
 }
 
 static int find_token(struct api_call *api, const char *secret)

@@ -7,6 +7,7 @@
 
 #include "common/base/text.h"
 #include "common/model/typed_port.h"
+#include "common/model/value_text.h"
 
 enum { FIRST_PASSED_FD = 3 };
 
@@ -27,11 +28,10 @@ int http_listen_parse(const char *text, uint16_t default_port, struct http_liste
 static int open_at(const struct ip_addr *addr, uint16_t port)
 {
 	struct sockaddr_storage where = {};
-	char text[IP_ADDR_TEXT_BYTES];
 	if (ip_addr_is_v4(addr))
-		uv_ip4_addr(ip_addr_format(addr, text), port, (struct sockaddr_in *)&where);
+		uv_ip4_addr(IP_ADDR_TEXT(addr), port, (struct sockaddr_in *)&where);
 	else
-		uv_ip6_addr(ip_addr_format(addr, text), port, (struct sockaddr_in6 *)&where);
+		uv_ip6_addr(IP_ADDR_TEXT(addr), port, (struct sockaddr_in6 *)&where);
 	const int fd = socket(where.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
@@ -46,7 +46,6 @@ static int open_at(const struct ip_addr *addr, uint16_t port)
 
 int http_listen_open(const struct http_listen *at, int *ret_fd, struct error *err)
 {
-	char text[IP_ENDPOINT_TEXT_BYTES];
 	struct ip_addr addr = at->addr;
 	int fd = open_at(&addr, at->port);
 	if (fd < 0 && at->is_everywhere) { // the kernel may lack IPv6
@@ -54,7 +53,7 @@ int http_listen_open(const struct http_listen *at, int *ret_fd, struct error *er
 		fd = open_at(&addr, at->port);
 	}
 	if (fd < 0)
-		return error_set(err, ERR_IO, "%s: %s", ip_endpoint_format(&addr, at->port, text), uv_strerror(fd));
+		return error_set(err, ERR_IO, "%s: %s", IP_ENDPOINT_TEXT(&addr, at->port), uv_strerror(fd));
 	*ret_fd = fd;
 	return 0;
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/http/connection.h"
 
 enum { SWEEP_MS = 100, LINGER_MS = 5000, ACCEPTS_PER_ITERATION = 16, TLS_HANDSHAKE_RECORD = 22, UNTRUSTED_PART = 8 };
@@ -296,9 +297,7 @@ static void on_server_closed(uv_handle_t *handle)
 
 static int watch(struct http_server *s, uv_poll_t *poll, int fd, uv_poll_cb on_readable)
 {
-	const int code = uv_poll_init(s->sweep.loop, poll, fd);
-	if (code != 0)
-		return code;
+	TRY(uv_poll_init(s->sweep.loop, poll, fd));
 	poll->data = s;
 	s->n_handles++;
 	return uv_poll_start(poll, UV_READABLE, on_readable);

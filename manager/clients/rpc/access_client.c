@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/tls/token_text.h"
 
 void access_reply_fini(struct access_reply *reply)
@@ -29,9 +30,7 @@ int access_client_ask(struct client *c, const struct access_request *r, struct a
 int access_client_change(struct client *c, const struct access_request *r, uint64_t *ret_version, struct error *err)
 {
 	struct message answer;
-	const int code = request(c, r, &answer, err);
-	if (code != 0)
-		return code;
+	TRY(request(c, r, &answer, err));
 	*ret_version = r->is_dry_run ? answer.state_version : answer.version;
 	message_fini(&answer);
 	return 0;

@@ -6,10 +6,12 @@
 #include "common/base/sorted.h"
 #include "common/base/text.h"
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/health.h"
 #include "common/model/stored_causes.h"
+#include "common/model/value_text.h"
 #include "manager/core/joining/dormant.h"
 #include "manager/core/state/vip_health.h"
 
@@ -179,9 +181,8 @@ struct live_verdict live_view_address(const struct live_view *v, const struct st
 
 static void append_dip(char *buf, size_t size, const struct ip_addr *dip, const char *cause)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	const size_t used = strlen(buf);
-	text_format(buf + used, size - used, "; %s: %s", ip_addr_format(dip, addr), cause);
+	text_format(buf + used, size - used, "; %s: %s", IP_ADDR_TEXT(dip), cause);
 }
 
 // The DIPs of an endpoint at one mux.
@@ -281,7 +282,6 @@ struct live_verdict live_view_vm(const struct live_view *v, const struct store *
 // Only a leader can make an event of a move.
 static void append_last_move(const struct live_view *v, const struct vip_config *vip, struct live_verdict *verdict)
 {
-	char time[UTC_TEXT_BYTES];
 	const struct vip_move *last = nullptr;
 	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++) {
 		for (uint32_t i = 0; mux->role == ROLE_MUX && i < mux->announce.n_moves; i++) {
@@ -293,7 +293,7 @@ static void append_last_move(const struct live_view *v, const struct vip_config 
 	const size_t used = strlen(verdict->cause);
 	if (last != nullptr)
 		text_format(verdict->cause + used, sizeof verdict->cause - used, "; it moved from %s to %s at %s: %s",
-		            last->from, last->to, utc_format(last->time_ms, time), last->cause);
+		            last->from, last->to, UTC_TEXT(last->time_ms), last->cause);
 }
 
 struct live_verdict live_view_vip(const struct live_view *v, const struct store *store, const struct vip_config *vip)

@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/io/os/clock.h"
+#include "common/model/value_text.h"
 #include "manager/clients/rpc/known_networks.h"
 
 enum {
@@ -78,9 +80,7 @@ int network_cache_get(struct client *c, const struct ip_addr *id, const struct n
 {
 	const struct store *known = &client_network_cache(c)->known;
 	if (store_lookup_network(known, id) == nullptr) {
-		const int code = fetch_wanted(c, query_addr(OBJECT_NETWORK, QUERY_KEY, id, 0), err);
-		if (code != 0)
-			return code;
+		TRY(fetch_wanted(c, query_addr(OBJECT_NETWORK, QUERY_KEY, id, 0), err));
 	}
 	const struct network *network = store_lookup_network(known, id);
 	if (network == nullptr)
@@ -95,9 +95,7 @@ static int find_by_name(struct client *c, const char *name, const struct network
 	const struct ip_addr id = id_of_name(name);
 	struct query query = query_addr(OBJECT_NETWORK, QUERY_NAMED, &id, 0);
 	query.limit = TENANTS_SHOWN;
-	const int code = fetch_wanted(c, query, err);
-	if (code != 0)
-		return code;
+	TRY(fetch_wanted(c, query, err));
 	const struct network *found = nullptr;
 	for (uint32_t i = 0; i < cache->known.networks.n; i++) {
 		const struct network *network = known_at(cache, i);
@@ -127,13 +125,12 @@ int network_cache_find(struct client *c, const char *name, const char *tenant, c
 
 int network_cache_resolve(struct client *c, const struct member_name *name, struct ip_addr *ret_dip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct network *network = nullptr;
 	const int code = network_cache_find(c, name->network, name->tenant, &network, err);
 	if (code != 0 || network_to_dip(network, &name->address, ret_dip))
 		return code;
-	return error_set(err, ERR_INVALID, "%s%%%s lies in none of the network's subnets",
-	                 ip_addr_format(&name->address, text), name->network);
+	return error_set(err, ERR_INVALID, "%s%%%s lies in none of the network's subnets", IP_ADDR_TEXT(&name->address),
+	                 name->network);
 }
 
 int network_cache_put(struct client *c, const struct network *network, struct error *err)

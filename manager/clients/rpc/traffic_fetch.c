@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/rpc/status_report.h"
 
 #define FINDINGS_TOGETHER QUERY_ADDRS_MAX // one query can name their VIPs
@@ -90,9 +91,7 @@ static int read_further_pages(struct client *c, struct traffic_reader *r, struct
 			names[i].role = ROLE_AGENT;
 			memcpy(names[i].name, cursors[i].host->name, NAME_BYTES);
 		}
-		const int code = client_list_nodes(c, &which, &nodes, err);
-		if (code != 0)
-			return code;
+		TRY(client_list_nodes(c, &which, &nodes, err));
 		n = 0;
 		for (uint32_t i = 0; i < which.n_only; i++) {
 			const struct node_status *host = node_list_lookup(&nodes, ROLE_AGENT, names[i].name);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 
 #define NAME_RULE "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, and begin with a letter or digit"
 
@@ -46,14 +47,13 @@ static int refuse_missing(const char *id, struct error *err)
 int access_rules_check_right(const struct store *s, const struct identity *author, const struct change *c,
                              struct error *err)
 {
-	char text[IDENTITY_TEXT_BYTES];
 	const struct access_token *t = c->is_delete ? lookup(s, c->key.name) : c->access;
 	if (c->is_delete && (t == nullptr || !access_may_see(author, t)))
 		return refuse_missing(c->key.name, err);
 	if (author->role == IDENTITY_OPERATOR || identity_equal(author, &t->who))
 		return 0;
 	return error_set(err, ERR_DENIED, "%s may %s only tokens with its own rights; others take the role operator",
-	                 identity_format(author, text), c->is_delete ? "revoke" : "create");
+	                 IDENTITY_TEXT(author), c->is_delete ? "revoke" : "create");
 }
 
 // ---- new objects ----
@@ -89,7 +89,6 @@ static int check_depth(const struct store *s, const struct access_token *t, stru
 
 static int check_room(const struct store *s, const struct identity *creator, struct error *err)
 {
-	char text[IDENTITY_TEXT_BYTES];
 	uint32_t n_own = 0;
 	uint32_t n_of_others = 0;
 	for (uint32_t i = 0; creator->role != IDENTITY_OPERATOR && i < s->access.n; i++) {
@@ -99,7 +98,7 @@ static int check_room(const struct store *s, const struct identity *creator, str
 	}
 	if (n_own >= LIMIT_ACCESS_TOKENS_OF_ONE)
 		return error_set(err, ERR_LIMIT, "%s has created %u tokens and sessions, which is the limit; revoke some",
-		                 identity_format(creator, text), n_own);
+		                 IDENTITY_TEXT(creator), n_own);
 	if (n_of_others >= LIMIT_ACCESS_TOKENS_OF_OTHERS)
 		return error_set(err, ERR_LIMIT, "the remaining room for tokens and sessions is reserved for operators");
 	if (s->access.n >= LIMIT_ACCESS_TOKENS)

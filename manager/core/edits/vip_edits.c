@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 static void give(const struct vip_edit *edit, struct vip_config *vip)
 {
@@ -109,9 +110,7 @@ static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, st
 			remove_backend(&edit->dip, e);
 			continue;
 		}
-		const int code = add_backend(edit, e, err);
-		if (code != 0)
-			return code;
+		TRY(add_backend(edit, e, err));
 	}
 	if (n_found > 0)
 		return 0;

@@ -364,20 +364,17 @@ static bool may_announce(struct traffic_judge *j, struct mono_time now)
 
 static void announce(struct traffic_judge *j, struct watched *w, struct mono_time now, struct event_list *events)
 {
-	char object[NAME_BYTES];
-	char text[TRAFFIC_FINDING_TEXT_BYTES];
 	if (has_fault(w)) {
 		w->ends_at = mono_add_us(now, (w->n_ends < QUICK_ENDS ? END_S : TRAFFIC_EVALUATOR_CALM_S) * SECOND_US);
 		w->forget_at = mono_add_us(now, TRAFFIC_EVALUATOR_CALM_S * SECOND_US);
 		if (w->is_announced || !may_announce(j, now))
 			return;
-		const struct cluster_event e =
-			event_make(EVENT_CLIENTS_FAILING, traffic_finding_format_object(&w->finding, object), "%s",
-		               traffic_finding_format(&w->finding, text));
+		const struct cluster_event e = event_make(EVENT_CLIENTS_FAILING, TRAFFIC_FINDING_OBJECT_TEXT(&w->finding), "%s",
+		                                          TRAFFIC_FINDING_TEXT(&w->finding));
 		w->is_announced = event_list_append(events, &e) == 0;
 	} else if (w->is_announced && !mono_is_before(now, w->ends_at) && events->n < ENDS_PER_STEP) {
 		const struct cluster_event e =
-			event_make(EVENT_CLIENTS_FAILING_OVER, traffic_finding_format_object(&w->finding, object), "after %llu s",
+			event_make(EVENT_CLIENTS_FAILING_OVER, TRAFFIC_FINDING_OBJECT_TEXT(&w->finding), "after %llu s",
 		               (unsigned long long)(j->clock_ms > w->since_ms ? j->clock_ms - w->since_ms : 0) / 1000);
 		w->is_announced = event_list_append(events, &e) != 0;
 		w->n_ends++;

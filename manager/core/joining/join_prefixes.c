@@ -2,9 +2,11 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/covered.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 
 static const struct ip_prefix *find_overlap(const struct ip_prefix *p, const struct ip_prefix *list, uint32_t n)
 {
@@ -105,9 +107,7 @@ int join_prefixes_check_added(const struct store *s, const struct node_info *hos
 	for (const struct ip_prefix *p = host->added_prefixes; p < host->added_prefixes + host->n_added_prefixes; p++) {
 		if (old != nullptr && ip_prefixes_cover(old->added_prefixes, old->n_added_prefixes, p))
 			continue;
-		const int code = check_further(s, host, p, err);
-		if (code != 0)
-			return code;
+		TRY(check_further(s, host, p, err));
 	}
 	return 0;
 }
@@ -156,7 +156,6 @@ static void add_replaced(const struct store *s, const struct token *token, const
 static int check_wanted(const struct store *s, const struct token *token, const struct join_machine *m,
                         const struct grant *g, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	if (join_prefixes_check(m->prefixes, m->n_prefixes, err) != 0)
 		return error_prefix(err, "prefixes: ");
 	for (const struct ip_prefix *p = m->prefixes; p < m->prefixes + m->n_prefixes; p++) {
@@ -165,7 +164,7 @@ static int check_wanted(const struct store *s, const struct token *token, const 
 			return error_set(err, ERR_DENIED,
 			                 "prefixes: token %s does not allow %s; `anantactl token create --prefixes` makes one "
 			                 "that does",
-			                 token->id, ip_prefix_format(p, text));
+			                 token->id, IP_PREFIX_TEXT(p));
 		if (check_unused(s, "", p, err) != 0)
 			return ERR_CONFLICT;
 	}

@@ -5,6 +5,7 @@
 
 #include "common/model/objects/machine.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/joining/join_prefixes.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -95,7 +96,6 @@ const struct join *join_rules_find_earlier(const struct store *s, const struct j
 
 static int check_name(const struct store *s, const struct join *j, struct error *err)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	const char *name = j->machine.name;
 	if (!text_is_name(name))
 		return error_set(err, ERR_INVALID, "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
@@ -106,7 +106,7 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 		if (standing != nullptr && standing->state == STANDING_REVOKED)
 			return error_set(err, ERR_DENIED,
 			                 "name: %s is revoked; choose another --name, or allow it with `anantactl pki admit`",
-			                 identity_format(&standing->who, who));
+			                 IDENTITY_TEXT(&standing->who));
 		if (lookup(s, kinds[role], name) != nullptr && (!j->is_member || join_roles_have(j->roles, role)))
 			return error_set(err, ERR_CONFLICT,
 			                 "name: the site has a %s \"%s\" already; choose another --name, or run `anantactl %s "
@@ -125,7 +125,6 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 
 static int check_addr(const struct join_facts *f, const struct join *j, const struct ip_addr *addr, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct identity agent = join_identity(j, JOIN_AGENT);
 	if (ip_addr_is_unspecified(addr))
 		return 0;
@@ -136,7 +135,7 @@ static int check_addr(const struct join_facts *f, const struct join *j, const st
 			return error_set(err, ERR_CONFLICT,
 			                 "address: %s belongs to %s \"%s\"; run `anantactl server replace %s` on a manager if that "
 			                 "machine is gone",
-			                 ip_addr_format(addr, text), noun, node->name, node->name);
+			                 IP_ADDR_TEXT(addr), noun, node->name, node->name);
 	}
 	return join_roles_have(j->roles, JOIN_AGENT) ? machine_rules_check_listed(f->store, &agent, addr, err) : 0;
 }
@@ -288,14 +287,12 @@ static int check_fabric(const struct store *s, const struct join *j, struct erro
 
 static int check_token(const struct join_facts *f, const struct token *t, const struct join *j, struct error *err)
 {
-	char allowed[JOIN_ROLES_TEXT_BYTES];
-	char refused[JOIN_ROLES_TEXT_BYTES];
 	if (token_rules_check_valid(f->store, t, f->now_ms, err) != 0)
 		return ERR_DENIED;
 	if ((j->roles & ~t->roles) == 0)
 		return 0;
-	return error_set(err, ERR_DENIED, "token %s allows %s, but not %s", t->id, join_roles_format(t->roles, allowed),
-	                 join_roles_format(j->roles & ~t->roles, refused));
+	return error_set(err, ERR_DENIED, "token %s allows %s, but not %s", t->id, JOIN_ROLES_TEXT(t->roles),
+	                 JOIN_ROLES_TEXT(j->roles & ~t->roles));
 }
 
 int join_rules_expand(const struct join_facts *f, struct change_list *changes, uint32_t *ret_roles, struct error *err)

@@ -4,6 +4,7 @@
 #include "common/model/objects/machine.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/joining/dormant.h"
 #include "manager/core/joining/token_rules.h"
 
@@ -209,7 +210,6 @@ static int check_rival(const struct join_facts *f, const struct join *j, const s
 static int remove_rivals(const struct join_facts *f, const struct join *j, struct change_list *changes,
                          struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct node_info *namesake = store_lookup_host(f->store, j->machine.name);
 	const struct node_info *removed = nullptr;
 	int code = namesake != nullptr ? check_rival(f, j, namesake, "the name", err) : 0;
@@ -222,7 +222,7 @@ static int remove_rivals(const struct join_facts *f, const struct join *j, struc
 		if (is_proven && node_info_only_claims(host, addr) && !join_name_is_of(j->tenant, host->name))
 			continue; // it gives the address up when the new host is put
 		removed = host;
-		code = check_rival(f, j, host, ip_addr_format(addr, text), err);
+		code = check_rival(f, j, host, IP_ADDR_TEXT(addr), err);
 		if (code == 0)
 			code = change_list_append(changes,
 			                          &(struct change){ .key = object_key_of(OBJECT_HOST, host), .is_delete = true });

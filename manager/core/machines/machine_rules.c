@@ -1,6 +1,7 @@
 #include "manager/core/machines/machine_rules.h"
 
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 
 bool machine_rules_may_share(const struct store *s, const struct change *c, const struct node_info *other,
                              const struct ip_addr *addr)
@@ -11,13 +12,12 @@ bool machine_rules_may_share(const struct store *s, const struct change *c, cons
 
 static int check_dip(const struct store *s, const struct change *c, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct node_info *host = store_lookup_machine(s, &c->key.addr);
 	if (host != nullptr)
 		return error_set(
 			err, ERR_CONFLICT,
 			"dip: %s is the own address of host \"%s\" and stays with it; use `anantactl host drain` or `host remove`",
-			ip_addr_format(&c->key.addr, text), host->name);
+			IP_ADDR_TEXT(&c->key.addr), host->name);
 	if (!c->is_delete && strncmp(c->dip.interface, SHARED_MACHINE_PORT, strlen(SHARED_MACHINE_PORT)) == 0)
 		return error_set(err, ERR_CONFLICT, "interface: \"%s\" is reserved for the host's own addresses",
 		                 c->dip.interface);
@@ -26,13 +26,12 @@ static int check_dip(const struct store *s, const struct change *c, struct error
 
 static int check_is_vm(const struct store *s, const struct ip_addr *dip, const char *field, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (!dip_info_is_machine(store_lookup_dip(s, dip))) // a plan has the DIP without its host
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "%s: %s is a server's own address, and its outgoing connections do not pass the agent; list it in "
 	                 "endpoints only, or under snat with \"as_is\"",
-	                 field, ip_addr_format(dip, text));
+	                 field, IP_ADDR_TEXT(dip));
 }
 
 static int check_vip(const struct store *s, const struct vip_config *vip, struct error *err)
@@ -85,7 +84,6 @@ uint32_t machine_rules_derive(const struct store *s, const struct change *c,
 int machine_rules_check_listed(const struct store *s, const struct identity *agent, const struct ip_addr *dip,
                                struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (!store_enforces_ownership(s) || grant_has_dip(store_lookup_grant(s, agent), dip))
 		return 0;
 	for (uint32_t i = 0; i < s->grants.n; i++) {
@@ -94,7 +92,7 @@ int machine_rules_check_listed(const struct store *s, const struct identity *age
 			return error_set(err, ERR_DENIED,
 			                 "address: %s is a VIP's DIP in the prefixes of another host; `anantactl host set %s "
 			                 "--prefixes` allows it",
-			                 ip_addr_format(dip, text), agent->name);
+			                 IP_ADDR_TEXT(dip), agent->name);
 	}
 	return 0;
 }

@@ -3,6 +3,7 @@
 #include "common/model/objects/behaviours.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/prefix_rules.h"
@@ -10,11 +11,10 @@
 // ERR_INVALID: no VM or VIP can have this address of the network's blocks.
 static int check_usable(const struct network *network, const struct ip_addr *dip, const char *field, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const char *problem = subnet_address_problem(&network->blocks[network_find_block(network, dip)], dip);
 	if (problem == nullptr)
 		return 0;
-	return error_set(err, ERR_INVALID, "%s: %s cannot be used: %s", field, ip_addr_format(dip, text), problem);
+	return error_set(err, ERR_INVALID, "%s: %s cannot be used: %s", field, IP_ADDR_TEXT(dip), problem);
 }
 
 // ---- members ----
@@ -38,7 +38,6 @@ int member_rules_check_address(const struct network_facts *f, const struct dip_i
 static int check_interface(const struct network_facts *f, const struct network *network, const struct dip_info *dip,
                            struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const uint64_t key = addr_index_key_of_name(dip->host);
 	const struct ip_addr *addr;
 	for (uint32_t i = 0; (addr = addr_index_at(f->attached, key, i)) != nullptr; i++) {
@@ -49,7 +48,7 @@ static int check_interface(const struct network_facts *f, const struct network *
 				err, ERR_CONFLICT,
 				"interface: \"%s\" of host \"%s\" has %s, and all addresses of an interface must be in one "
 				"network, or in none; detach that first",
-				dip->interface, dip->host, ip_addr_format(addr, text));
+				dip->interface, dip->host, IP_ADDR_TEXT(addr));
 	}
 	return 0;
 }
@@ -71,7 +70,6 @@ int member_rules_check_place(const struct network_facts *f, const struct dip_inf
 
 int member_rules_complete_policy(const struct network_facts *f, struct change *c, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct network *network = block_index_lookup(f->blocks, &c->key.addr);
 	if (network == nullptr || store_lookup_address(f->store, &c->key.addr) == nullptr)
 		return 0;
@@ -86,7 +84,7 @@ int member_rules_complete_policy(const struct network_facts *f, struct change *c
 	if (strcmp(c->policy->tenant, network->tenant) == 0)
 		return 0;
 	return error_set(err, ERR_CONFLICT, "tenant: %s is a member of a network, so it belongs to tenant \"%s\"",
-	                 ip_addr_format(&c->key.addr, text), network->tenant);
+	                 IP_ADDR_TEXT(&c->key.addr), network->tenant);
 }
 
 // ---- free addresses ----
@@ -223,13 +221,12 @@ int member_rules_place_vip(const struct network_facts *f, struct vip_config *vip
 static int check_listed(const struct network_facts *f, const struct network *network, const struct ip_addr *addr,
                         const char *field, bool may_be_any, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (network == nullptr && network_prefixes_contain(&f->store->settings, addr))
 		return error_set(err, ERR_CONFLICT, "%s: %s is an address of private networks; name its network with \"in\"",
-		                 field, ip_addr_format(addr, text));
+		                 field, IP_ADDR_TEXT(addr));
 	if (network != nullptr && network_find_block(network, addr) < 0)
-		return error_set(err, ERR_CONFLICT, "%s: %s is not an address of network \"%s\"", field,
-		                 ip_addr_format(addr, text), network->name);
+		return error_set(err, ERR_CONFLICT, "%s: %s is not an address of network \"%s\"", field, IP_ADDR_TEXT(addr),
+		                 network->name);
 	return network == nullptr || may_be_any ? 0 : check_usable(network, addr, field, err);
 }
 
@@ -389,7 +386,6 @@ static const char *explain_skipped(const struct network_facts *f, const struct n
 void member_rules_explain(const struct network_facts *f, const struct network *network, const struct dip_info *member,
                           char warning[MEMBER_WARNING_BYTES])
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr dip;
 	struct ip_addr address;
 	if (leftovers_were_own(f, network, member))
@@ -401,5 +397,5 @@ void member_rules_explain(const struct network_facts *f, const struct network *n
 		reason = explain_skipped(f, network, member, &dip);
 	if (reason != nullptr && network_to_address(network, &dip, &address))
 		text_format(warning, MEMBER_WARNING_BYTES, "VM \"%s\" did not get %s, because %s", member->vm,
-		            ip_addr_format(&address, text), reason);
+		            IP_ADDR_TEXT(&address), reason);
 }

@@ -1,6 +1,7 @@
 #include "manager/core/networks/network_rules.h"
 
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/prefix_rules.h"
 
@@ -42,13 +43,12 @@ static int check_block_is_unused(const struct network_facts *f, const struct cha
                                  uint32_t i, struct error *err)
 {
 	char subnet[IP_PREFIX_TEXT_BYTES];
-	char text[MEMBER_TEXT_BYTES];
 	const char *field = c->is_delete ? "network" : "subnets";
 	const char *what = c->is_delete ? old->name : ip_prefix_format(&old->subnets[i], subnet);
 	const struct vip_config *vip = find_vip(f, old, c->is_delete ? nullptr : &old->blocks[i]);
 	if (vip != nullptr)
 		return error_set(err, ERR_CONFLICT, "%s: %s is still in use by VIP %s; delete or change that VIP first", field,
-		                 what, network_format_dip(old, &vip->vip, false, text));
+		                 what, NETWORK_DIP_TEXT(old, &vip->vip, false));
 	const struct ip_addr *member = find_in_block(&f->store->dips, &old->blocks[i]);
 	if (member == nullptr)
 		member = find_in_block(&f->store->stopped, &old->blocks[i]);
@@ -56,8 +56,7 @@ static int check_block_is_unused(const struct network_facts *f, const struct cha
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "%s: %s is still in use by VM \"%s\", which has %s; `anantactl host detach` frees an address",
-	                 field, what, store_lookup_address(f->store, member)->vm,
-	                 network_format_dip(old, member, false, text));
+	                 field, what, store_lookup_address(f->store, member)->vm, NETWORK_DIP_TEXT(old, member, false));
 }
 
 static bool keeps_block(const struct change *c, const struct ip_prefix *block)
@@ -217,7 +216,6 @@ static void set_grant(struct network *network, uint32_t i, uint64_t version)
 // Replaces the blocks that the command brought. New subnets are left with a block that has no length.
 static int keep_blocks(const struct network *old, struct network *network, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	memset(network->blocks, 0, sizeof network->blocks);
 	network->n_blocks = network->n_subnets;
 	memset(network->grants, 0, sizeof network->grants);
@@ -230,7 +228,7 @@ static int keep_blocks(const struct network *old, struct network *network, struc
 			} else if (ip_prefix_overlaps(&network->subnets[i], &old->subnets[k])) {
 				return error_set(err, ERR_CONFLICT,
 				                 "subnets[%u]: the subnet %s cannot be resized; add another one, or remove it first", i,
-				                 ip_prefix_format(&old->subnets[k], text));
+				                 IP_PREFIX_TEXT(&old->subnets[k]));
 			}
 		}
 	}

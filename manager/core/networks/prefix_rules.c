@@ -2,6 +2,7 @@
 
 #include "common/model/pools/addr_range.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 
 static bool overlaps_prefixes(const struct cluster_settings *settings, const struct addr_range *range)
 {
@@ -22,9 +23,8 @@ static int refuse_reserved(const char *field, const char *what, struct error *er
 int prefix_rules_check_outside(const struct cluster_settings *settings, const struct ip_prefix *prefix,
                                const char *field, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	const struct addr_range range = addr_range_of_prefix(prefix);
-	return overlaps_prefixes(settings, &range) ? refuse_reserved(field, ip_prefix_format(prefix, text), err) : 0;
+	return overlaps_prefixes(settings, &range) ? refuse_reserved(field, IP_PREFIX_TEXT(prefix), err) : 0;
 }
 
 int prefix_rules_check_addr(const struct cluster_settings *settings, const struct ip_addr *addr, const char *field,
@@ -51,10 +51,9 @@ int prefix_rules_check_routes(const struct cluster_settings *settings, uint32_t 
 
 int prefix_rules_check_pool(const struct cluster_settings *settings, const struct pool *pool, struct error *err)
 {
-	char text[ADDR_RANGE_TEXT_BYTES];
 	for (uint32_t i = 0; i < pool->n_ranges; i++)
 		if (overlaps_prefixes(settings, &pool->ranges[i]))
-			return refuse_reserved("addresses", addr_range_format(&pool->ranges[i], text), err);
+			return refuse_reserved("addresses", ADDR_RANGE_TEXT(&pool->ranges[i]), err);
 	return 0;
 }
 
@@ -129,7 +128,6 @@ static bool covers_all(const struct cluster_settings *settings, const struct clu
 
 static int check_blocks_stay(const struct store *store, const struct cluster_settings *next, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	for (uint32_t i = 0; i < store->networks.n; i++) {
 		const struct network *network = store_at(&store->networks, i);
 		for (uint32_t k = 0; k < network->n_blocks; k++)
@@ -137,7 +135,7 @@ static int check_blocks_stay(const struct store *store, const struct cluster_set
 				return error_set(err, ERR_CONFLICT,
 				                 "networks.prefixes: network \"%s\" of tenant \"%s\" uses %s; keep that, or delete the "
 				                 "network first",
-				                 network->name, network->tenant, ip_prefix_format(&network->blocks[k], text));
+				                 network->name, network->tenant, IP_PREFIX_TEXT(&network->blocks[k]));
 	}
 	return 0;
 }
@@ -164,7 +162,6 @@ static bool is_in_the_way(const struct store *store, const struct cluster_settin
 // The walk includes the DIPs that VIPs only list, which no index has by address.
 static int check_prefixes_are_free(const struct store *store, const struct cluster_settings *next, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct store_cursor cursor = {};
 	for (uint32_t i = 0; i < store->pools.n; i++) {
 		const struct pool *pool = store_at(&store->pools, i);
@@ -181,7 +178,7 @@ static int check_prefixes_are_free(const struct store *store, const struct clust
 				c.network->name, c.network->tenant);
 		return error_set(err, ERR_CONFLICT, "networks.prefixes: %s %s uses an address in them; choose others",
 		                 object_type_of(c.key.kind)->name,
-		                 c.key.name[0] != '\0' ? c.key.name : ip_addr_format(&c.key.addr, text));
+		                 c.key.name[0] != '\0' ? c.key.name : IP_ADDR_TEXT(&c.key.addr));
 	}
 	return 0;
 }

@@ -1,10 +1,12 @@
 #include "manager/core/pools/pool_rules.h"
 
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/announced.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/prefix_rules.h"
 
@@ -26,24 +28,22 @@ const struct vip_config *pool_next_vip(const struct store *store, const struct p
 static int check_vips_stay(const struct store *store, const struct pool *old, const struct pool *next,
                            struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct pool_cursor cursor = {};
 	for (const struct vip_config *vip; (vip = pool_next_vip(store, old, &cursor)) != nullptr;)
 		if (vip->pool[0] != '\0' && !pool_has_addr(next, &vip->vip))
 			return error_set(err, ERR_CONFLICT,
 			                 "pool: \"%s\" has given %s to VIP \"%s\" of tenant \"%s\"; delete that VIP first, or "
 			                 "apply it without \"pool\" and with --take-over",
-			                 old->name, ip_addr_format(&vip->vip, text), vip->name, vip->tenant);
+			                 old->name, IP_ADDR_TEXT(&vip->vip), vip->name, vip->tenant);
 	return 0;
 }
 
 static int refuse_direct(const struct pool *pool, const struct vip_config *vip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	return error_set(err, ERR_CONFLICT,
 	                 "announce: VIP %s has vm.direct, and its host cannot follow the advertisements of pool \"%s\"; "
 	                 "keep direct VIPs in a pool that has none",
-	                 ip_addr_format(&vip->vip, text), pool->name);
+	                 IP_ADDR_TEXT(&vip->vip), pool->name);
 }
 
 static int check_none_is_direct(const struct store *store, const struct pool *pool, struct error *err)
@@ -77,15 +77,12 @@ static int settle_revision(const struct pool *old, struct pool *pool, struct err
 int pool_rules_check_change(const struct store *store, const struct pool_index *index, struct change *c,
                             struct error *err)
 {
-	char text[ADDR_RANGE_TEXT_BYTES];
 	if (c->key.kind == OBJECT_REST)
 		return error_set(err, ERR_INVALID, "rest: only the managers set it");
 	const struct pool *old = store_lookup_pool(store, c->key.name);
 	if (c->is_delete)
 		return old != nullptr ? check_vips_stay(store, old, nullptr, err) : refuse_unknown(c->key.name, err);
-	const int code = pool_validate(c->pool, err);
-	if (code != 0)
-		return code;
+	TRY(pool_validate(c->pool, err));
 	if (prefix_rules_check_pool(&store->settings, c->pool, err) != 0 || settle_revision(old, c->pool, err) != 0)
 		return ERR_CONFLICT;
 	if (old == nullptr && store->pools.n >= LIMIT_POOLS)
@@ -94,7 +91,7 @@ int pool_rules_check_change(const struct store *store, const struct pool_index *
 		const struct pool *other = pool_index_find(index, &c->pool->ranges[i], old);
 		if (other != nullptr)
 			return error_set(err, ERR_CONFLICT, "addresses: %s overlaps pool \"%s\"",
-			                 addr_range_format(&c->pool->ranges[i], text), other->name);
+			                 ADDR_RANGE_TEXT(&c->pool->ranges[i]), other->name);
 	}
 	if (c->pool->n_advertisements > 0 && check_none_is_direct(store, c->pool, err) != 0)
 		return ERR_CONFLICT;
@@ -283,7 +280,6 @@ int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struc
 // For a VIP that covers addresses which it did not have, whether it names a pool or not.
 static int check_claim(const struct pool_request *r, const struct vip_config *vip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_prefix prefix = vip_config_prefix(vip);
 	const struct addr_range range = addr_range_of_prefix(&prefix);
 	const struct pool *pool = pool_index_find(r->state->index, &range, nullptr);
@@ -291,21 +287,20 @@ static int check_claim(const struct pool_request *r, const struct vip_config *vi
 		return 0;
 	if (r->is_of_tenant && (vip->vm.prefix_bits != 0 || !pool_lists_tenant(pool, vip->tenant)))
 		return error_set(err, ERR_DENIED, "vip: %s is reserved for a pool; choose another address",
-		                 ip_addr_format(&vip->vip, text));
+		                 IP_ADDR_TEXT(&vip->vip));
 	const struct pool_rest *rest = store_lookup_rest(r->state->store, &vip->vip);
 	if (rest == nullptr || rest->until_ms <= r->now_ms)
 		return check_share(r, pool, vip, err);
 	if (is_own_rest(rest, vip) || is_rest_of_cluster(r, rest, vip) || (r->terms->takes_over && !r->is_of_tenant))
 		return 0;
 	return error_advise(err, ERR_CONFLICT, r->is_of_tenant ? ERROR_OPTION_NONE : ERROR_OPTION_TAKE_OVER,
-	                    "vip: %s is resting for another %llu s; choose another address%s",
-	                    ip_addr_format(&vip->vip, text), whole_seconds(rest->until_ms - r->now_ms),
+	                    "vip: %s is resting for another %llu s; choose another address%s", IP_ADDR_TEXT(&vip->vip),
+	                    whole_seconds(rest->until_ms - r->now_ms),
 	                    r->is_of_tenant ? "" : ", or apply with --take-over");
 }
 
 int pool_rules_check_membership(const struct pool_request *r, const struct vip_config *vip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *old = store_lookup_vip(r->state->store, &vip->vip);
 	if (vip->pool[0] == '\0' || (old != nullptr && strcmp(old->pool, vip->pool) == 0))
 		return 0;
@@ -313,19 +308,18 @@ int pool_rules_check_membership(const struct pool_request *r, const struct vip_c
 	const int code = check_admitted(r, pool, vip, err);
 	if (code != 0 || pool_has_addr(pool, &vip->vip))
 		return code;
-	return error_set(err, ERR_CONFLICT, "pool: %s is not in pool \"%s\"%s", ip_addr_format(&vip->vip, text), vip->pool,
+	return error_set(err, ERR_CONFLICT, "pool: %s is not in pool \"%s\"%s", IP_ADDR_TEXT(&vip->vip), vip->pool,
 	                 old != nullptr ? "; a VIP keeps its address, so delete it to move it there" : "");
 }
 
 int pool_rules_check_vip(const struct pool_request *r, const struct vip_config *vip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *old = store_lookup_vip(r->state->store, &vip->vip);
 	const struct vip_config *namesake = pool_index_lookup_vip(r->state->index, vip);
 	if (namesake != nullptr && namesake != old)
 		return error_set(err, ERR_CONFLICT,
 		                 "name: \"%s\" has the address %s; delete that VIP first, or choose another name", vip->name,
-		                 ip_addr_format(&namesake->vip, text));
+		                 IP_ADDR_TEXT(&namesake->vip));
 	if (vip->vm.is_direct && announced_pool_of(r->state->store, vip) != nullptr)
 		return refuse_direct(announced_pool_of(r->state->store, vip), vip, err);
 	if (old != nullptr && !r->terms->takes_over && vip_check_successor(old, vip, err) != 0)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/objects/store.h"
+#include "common/model/value_text.h"
 
 int query_matcher_init(struct query_matcher *m, const struct query_filter *filter, struct error *err)
 {
@@ -41,18 +42,15 @@ bool query_text_is_in(const char *text, const char *name)
 
 static bool is_in_addr(const struct query_matcher *m, const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	return m->may_be_address && !ip_addr_is_unspecified(addr) &&
-	       query_text_is_in(m->filter->text, ip_addr_format(addr, text));
+	return m->may_be_address && !ip_addr_is_unspecified(addr) && query_text_is_in(m->filter->text, IP_ADDR_TEXT(addr));
 }
 
 static bool is_in_private_address(const struct query_matcher *m, const struct ip_addr *dip)
 {
-	char text[MEMBER_TEXT_BYTES];
 	if (m->blocks == nullptr)
 		return true;
 	const struct network *network = block_index_lookup(m->blocks, dip);
-	return network != nullptr && query_text_is_in(m->filter->text, network_format_dip(network, dip, true, text));
+	return network != nullptr && query_text_is_in(m->filter->text, NETWORK_DIP_TEXT(network, dip, true));
 }
 
 static bool is_in_pair(const char *text, const char *first, char between, const char *second)

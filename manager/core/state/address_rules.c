@@ -4,18 +4,17 @@
 #include <string.h>
 
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 #include "manager/core/index/owned_array.h"
 
 static int refuse_inside(const struct cluster_state *s, const struct ip_prefix *prefix, const char *what,
                          const struct ip_addr *addr, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
-	char other[IP_ADDR_TEXT_BYTES];
 	if (s->hides_names)
 		return error_set(err, ERR_CONFLICT, "vip: %s contains an address that is in use; choose another prefix",
-		                 ip_prefix_format(prefix, text));
+		                 IP_PREFIX_TEXT(prefix));
 	return error_set(err, ERR_CONFLICT, "vip: %s contains %s, which is %s; choose another prefix",
-	                 ip_prefix_format(prefix, text), ip_addr_format(addr, other), what);
+	                 IP_PREFIX_TEXT(prefix), IP_ADDR_TEXT(addr), what);
 }
 
 // The first of these VIPs or DIPs inside the prefix, after skipping some.
@@ -106,7 +105,6 @@ const struct vip_config *address_rules_find_rival(const struct cluster_state *s,
 
 int address_rules_check_translated(const struct cluster_state *s, const struct ip_addr *vip, struct error *err)
 {
-	char dip[IP_ADDR_TEXT_BYTES];
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *config = store_lookup_vip(&s->store, vip);
 	const struct vip_config *other = config != nullptr ? address_rules_find_rival(s, config, &config->vm.dip) : nullptr;
@@ -116,10 +114,10 @@ int address_rules_check_translated(const struct cluster_state *s, const struct i
 	const char *rival = is_hidden ? "another VIP" : ip_addr_format(&other->vip, text);
 	if (config->vm.by_dhcp || other->vm.by_dhcp)
 		return error_set(err, ERR_CONFLICT, "vm.dip: %s has %s already; a further VIP needs \"as_is\" without \"dhcp\"",
-		                 ip_addr_format(&config->vm.dip, dip), rival);
+		                 IP_ADDR_TEXT(&config->vm.dip), rival);
 	return error_set(err, ERR_CONFLICT,
 	                 "vm.dip: %s is translated to %s already; use \"as_is\", or attach a second DIP to the VM",
-	                 ip_addr_format(&config->vm.dip, dip), rival);
+	                 IP_ADDR_TEXT(&config->vm.dip), rival);
 }
 
 int address_rules_check_outside(struct outside *o, struct error *err)

@@ -7,6 +7,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/drains.h"
 
@@ -35,7 +36,6 @@ static void stamp_drain(const struct cluster_state *s, struct node_info *host, u
 
 int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (replays_before(&s->store, SCHEMA_SERVED))
 		return 0;
 	if (c->key.kind == OBJECT_HOST && !c->is_delete)
@@ -46,7 +46,7 @@ int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct pr
 	const bool is_held = is_on_drained_host(s, &c->key.addr);
 	if (c->is_delete && is_held)
 		return error_set(err, ERR_CONFLICT, "drain: the host of %s is drained; run `anantactl host undrain %s`",
-		                 ip_addr_format(&c->key.addr, text), store_lookup_dip(&s->store, &c->key.addr)->host);
+		                 IP_ADDR_TEXT(&c->key.addr), store_lookup_dip(&s->store, &c->key.addr)->host);
 	// A drain by hand replaces the host's, and so outlasts it. A tenant must not get the right to end an evacuation that way.
 	if (!c->is_delete && c->mark.cause[0] == '\0' && (is_held || c->mark.is_of_operator))
 		return cluster_state_put(s, &(struct change){ .key = c->key, .is_delete = true }, p, err);

@@ -1,8 +1,10 @@
 // Changes of networks, and requests that name a network instead of a DIP. The rules are in manager/core/networks.
+#include "common/base/scope.h"
 #include "common/model/event_object.h"
 #include "common/model/networks/member_name.h"
 #include "common/model/networks/network_map.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/network_rules.h"
@@ -32,9 +34,7 @@ static int allocate_block(struct cluster_state *s, struct network *network, uint
 	for (uint32_t n = 1; network_rules_find_oldest_idle(&facts, is_v4) != nullptr; n *= 2) {
 		if (network_rules_allocate(&facts, network, i, nullptr) == 0)
 			return 0;
-		const int code = release_idle_blocks(s, is_v4, n, p, err);
-		if (code != 0)
-			return code;
+		TRY(release_idle_blocks(s, is_v4, n, p, err));
 	}
 	return network_rules_allocate(&facts, network, i, err);
 }
@@ -173,13 +173,12 @@ static int list_vm_members(const struct network_facts *f, const struct network *
 static int list_members(const struct network_facts *f, const struct network *network, const struct dip_info *request,
                         struct addr_list *dips, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr dip;
 	if (ip_addr_is_unspecified(&request->dip))
 		return list_vm_members(f, network, request, dips, err);
 	if (!network_to_dip(network, &request->dip, &dip))
 		return error_set(err, ERR_INVALID, "address: %s%%%s lies in none of the network's subnets",
-		                 ip_addr_format(&request->dip, text), network->name);
+		                 IP_ADDR_TEXT(&request->dip), network->name);
 	return addr_list_append(dips, &dip) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 

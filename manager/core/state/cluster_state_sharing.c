@@ -1,6 +1,7 @@
 // Applies the changes of shared addresses, and keeps them with their holders (sharing_rules.h).
 #include <string.h>
 
+#include "common/model/value_text.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/state/run_rules.h"
@@ -75,7 +76,6 @@ bool cluster_state_is_sharing(const struct cluster_state *s, const struct change
 
 int cluster_state_take_sharing(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (cluster_state_check_rights(s, c, p, err) != 0)
 		return ERR_DENIED;
 	if (c->is_delete)
@@ -88,7 +88,7 @@ int cluster_state_take_sharing(struct cluster_state *s, struct change *c, struct
 	if (dip.move.step != MOVE_NONE && dip.move.step != MOVE_START) // it takes these steps together with its holder
 		return 0;
 	return error_set(err, ERR_CONFLICT, "dip: %s is a shared address, which only its sharers can claim",
-	                 ip_addr_format(&dip.dip, text));
+	                 IP_ADDR_TEXT(&dip.dip));
 }
 
 // ---- changes of its sharers ----

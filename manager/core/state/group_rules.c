@@ -2,10 +2,12 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
+#include "common/model/value_text.h"
+
 // `n_more`: rules that the DIP's groups are about to gain.
 static int check_rule_count(const struct store *s, const struct dip_policy *p, uint32_t n_more, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t n = n_more;
 	for (uint32_t i = 0; i < p->n_groups; i++) {
 		const struct security_group *g = store_lookup_group(s, &p->groups[i]);
@@ -15,7 +17,7 @@ static int check_rule_count(const struct store *s, const struct dip_policy *p, u
 		return 0;
 	return error_set(err, ERR_LIMIT,
 	                 "rules: the security groups of DIP %s would have %u rules together; the limit is %u",
-	                 ip_addr_format(&p->dip, text), n, LIMIT_RULES_PER_DIP);
+	                 IP_ADDR_TEXT(&p->dip), n, LIMIT_RULES_PER_DIP);
 }
 
 static int check_room(const struct cluster_state *s, const char *tenant, struct error *err)
@@ -52,7 +54,6 @@ static int check_group_put(const struct cluster_state *s, struct security_group 
 static int check_group_delete(const struct cluster_state *s, const struct ip_addr *id, struct error *err)
 {
 	char name[GROUP_TEXT_BYTES];
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct security_group *g = store_lookup_group(&s->store, id);
 	if (g == nullptr)
 		return error_set(err, ERR_NOT_FOUND,
@@ -62,18 +63,15 @@ static int check_group_delete(const struct cluster_state *s, const struct ip_add
 	if (member != nullptr)
 		return error_set(err, ERR_CONFLICT,
 		                 "group: %s has members, such as %s; take them out with `anantactl dip set` first",
-		                 security_group_format(g, name), ip_addr_format(&member->dip, text));
+		                 security_group_format(g, name), IP_ADDR_TEXT(&member->dip));
 	return 0;
 }
 
 static int check_policy_put(const struct store *s, struct dip_policy *p, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	const int code = dip_policy_validate(p, err);
-	if (code != 0)
-		return code;
+	TRY(dip_policy_validate(p, err));
 	if (store_lookup_address(s, &p->dip) == nullptr)
-		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached", ip_addr_format(&p->dip, text));
+		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached", IP_ADDR_TEXT(&p->dip));
 	for (uint32_t i = 0; i < p->n_groups; i++) {
 		const struct security_group *g = store_lookup_group(s, &p->groups[i]);
 		if (g == nullptr || strcmp(g->tenant, p->tenant) != 0)

@@ -4,6 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/model/objects/covered.h"
+#include "common/model/value_text.h"
 
 #define SHARED_FRACTION 4 // shared addresses take at most a quarter of a host's addresses, since tenants create them
 
@@ -312,11 +313,10 @@ struct locator_rest locator_rules_make_rest(const struct store *store, const str
 
 int locator_rules_check_not_resting(const struct store *store, const struct ip_addr *addr, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (lookup_rest(store, addr) == nullptr)
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "dip: %s was a member's locator, and is free once all hosts and muxes know that; choose another "
 	                 "address",
-	                 ip_addr_format(addr, text));
+	                 IP_ADDR_TEXT(addr));
 }

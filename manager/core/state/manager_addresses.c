@@ -1,6 +1,7 @@
 #include "manager/core/state/manager_addresses.h"
 
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 
 static bool has_addr(const char *endpoint, const struct ip_addr *addr)
 {
@@ -12,19 +13,17 @@ static bool has_addr(const char *endpoint, const struct ip_addr *addr)
 static int check_no_manager_has(const struct store *store, const struct ip_addr *addr, const char *field,
                                 struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < store->managers.n; i++) {
 		const struct manager_info *m = store_manager(store, i);
 		if (has_addr(m->api, addr) || has_addr(m->raft, addr))
 			return error_set(err, ERR_CONFLICT, "%s: %s is the address of manager %llu; choose another one", field,
-			                 ip_addr_format(addr, text), (unsigned long long)m->id);
+			                 IP_ADDR_TEXT(addr), (unsigned long long)m->id);
 	}
 	return 0;
 }
 
 static int check_is_free(const struct store *store, const char *endpoint, const char *field, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr addr;
 	uint16_t port;
 	if (ip_endpoint_parse(endpoint, &addr, &port, nullptr) != 0) // the rules of the state say so
@@ -32,7 +31,7 @@ static int check_is_free(const struct store *store, const char *endpoint, const 
 	bool is_vip = store_lookup_vip(store, &addr) != nullptr;
 	if (!is_vip && (store_lookup_address(store, &addr) == nullptr || store_lookup_machine(store, &addr) != nullptr))
 		return 0;
-	return error_set(err, ERR_CONFLICT, "%s: %s is a %s; choose another address", field, ip_addr_format(&addr, text),
+	return error_set(err, ERR_CONFLICT, "%s: %s is a %s; choose another address", field, IP_ADDR_TEXT(&addr),
 	                 is_vip ? "VIP" : "DIP");
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/model/objects/covered.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/trust/rights.h"
@@ -52,7 +53,6 @@ bool move_rules_forget_lost(const struct store *store, struct dip_info *dip)
 
 int move_rules_check_interface(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t i = 0;
 	for (const struct dip_info *other; (other = cluster_state_next_involved(s, dip->host, &i)) != nullptr;)
 		if (is_same(other->move.other_host, dip->host) && is_same(other->move.other_interface, dip->interface) &&
@@ -60,13 +60,12 @@ int move_rules_check_interface(const struct cluster_state *s, const struct dip_i
 			return error_set(
 				err, ERR_CONFLICT,
 				"interface: \"%s\" of host \"%s\" is kept for VM \"%s\", which moves; detach %s there first",
-				dip->interface, dip->host, other->vm, ip_addr_format(&other->dip, text));
+				dip->interface, dip->host, other->vm, IP_ADDR_TEXT(&other->dip));
 	return 0;
 }
 
 int move_rules_check_removed_hosts(const struct cluster_state *s, const struct change_list *undo, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < undo->n; i++) {
 		const struct object_key *key = &undo->items[i].key;
 		if (key->kind != OBJECT_HOST || store_lookup_host(&s->store, key->name) != nullptr)
@@ -76,7 +75,7 @@ int move_rules_check_removed_hosts(const struct cluster_state *s, const struct c
 		if (dip != nullptr)
 			return error_set(err, ERR_CONFLICT,
 			                 "host: \"%s\" cannot be removed, because the same command moves DIP %s there", key->name,
-			                 ip_addr_format(&dip->dip, text));
+			                 IP_ADDR_TEXT(&dip->dip));
 	}
 	return 0;
 }
@@ -125,7 +124,6 @@ static void switch_to(const struct cluster_state *s, struct dip_info *dip, const
 
 static int claim(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_move *m = &dip->move;
 	const uint64_t number = asked->move.number != 0 ? asked->move.number : m->number + 1;
 	const bool is_there = is_same(asked->host, dip->host);
@@ -133,8 +131,8 @@ static int claim(const struct cluster_state *s, const struct dip_info *asked, st
 		return 0;
 	if (m->other_interface[0] == '\0' || (!is_there && !is_same(asked->host, m->other_host)))
 		return is_there ? 0
-		                : error_set(err, ERR_CONFLICT, "host: %s is not expected on \"%s\"",
-		                            ip_addr_format(&dip->dip, text), asked->host);
+		                : error_set(err, ERR_CONFLICT, "host: %s is not expected on \"%s\"", IP_ADDR_TEXT(&dip->dip),
+		                            asked->host);
 	switch_to(s, dip, asked->host, number);
 	return 0;
 }
@@ -196,7 +194,6 @@ static int take_step(const struct cluster_state *s, const struct dip_info *asked
 int move_rules_resolve(const struct cluster_state *s, const struct identity *author, struct change *c,
                        bool *ret_is_step, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const bool is_agent = author->role == IDENTITY_AGENT;
 	*ret_is_step = false;
 	if (c->key.kind != OBJECT_DIP)
@@ -213,8 +210,7 @@ int move_rules_resolve(const struct cluster_state *s, const struct identity *aut
 		return 0;
 	}
 	if (old == nullptr)
-		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached, so it cannot move",
-		                 ip_addr_format(&c->key.addr, text));
+		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached, so it cannot move", IP_ADDR_TEXT(&c->key.addr));
 	if (asked.host[0] == '\0' || (is_agent && !is_same(asked.host, author->name)))
 		return error_set(err, ERR_DENIED, "host: a step of a move must name the host that takes it");
 	// A host that prepares can take the DIP and its connections, so this holds whether or not the cluster enforces ownership.

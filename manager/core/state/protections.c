@@ -2,6 +2,7 @@
 
 #include "common/model/objects/behaviours.h"
 #include "common/model/objects/spreading.h"
+#include "common/model/value_text.h"
 
 #include <stdarg.h>
 
@@ -88,8 +89,6 @@ static void find_unwalled(const char *field, const struct ip_prefix *list, uint3
 static void find_opened(const struct cluster_settings *before, const struct cluster_settings *after,
                         struct lost_protections *lost)
 {
-	char prefix[IP_PREFIX_TEXT_BYTES];
-	char service[TRAFFIC_TEXT_BYTES];
 	struct examples e = {};
 	for (uint32_t i = 0; i < after->n_open; i++) {
 		const struct traffic *t = &after->open[i].traffic;
@@ -97,8 +96,7 @@ static void find_opened(const struct cluster_settings *before, const struct clus
 		for (uint32_t k = 0; k < before->n_open; k++)
 			was_open = was_open || traffic_covers(&before->open[k].traffic, t);
 		if (!was_open && e.n++ == 0)
-			text_format(e.first, sizeof e.first, "%s (%s)", ip_prefix_format(&t->peers.prefix, prefix),
-			            traffic_format_service(t, service));
+			text_format(e.first, sizeof e.first, "%s (%s)", IP_PREFIX_TEXT(&t->peers.prefix), TRAFFIC_SERVICE_TEXT(t));
 	}
 	add_examples(lost, "walls.open", "VMs can reach", &e);
 }

@@ -4,6 +4,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 #include "manager/core/networks/member_rules.h"
 
 const struct dip_info *sharing_next_address(const struct store *store, const struct state_index *index,
@@ -81,7 +82,6 @@ static const struct dip_info *choose_holder(const struct store *store, const str
 
 int sharing_follow_sharers(const struct store *store, struct dip_info *dip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct dip_sharing *sharing = &dip->sharing;
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < sharing->n_sharers; i++) {
@@ -91,7 +91,7 @@ int sharing_follow_sharers(const struct store *store, struct dip_info *dip, stru
 		const bool has_via = dip_info_has_via(sharer);
 		if (has_via || strcmp(store_owner(store, &sharer->dip), store_owner(store, &dip->dip)) != 0)
 			return error_set(err, ERR_CONFLICT, "%s: VM \"%s\" shares %s, so %s; run `anantactl dip unshare` first",
-			                 has_via ? "via" : "tenant", sharer->vm, ip_addr_format(&dip->dip, text),
+			                 has_via ? "via" : "tenant", sharer->vm, IP_ADDR_TEXT(&dip->dip),
 			                 has_via ? "it cannot have one" : "both must keep their tenant");
 		sharing->sharers[n++] = sharer->dip;
 	}
@@ -118,7 +118,6 @@ static int check_sharer(const struct store *store, const struct state_index *ind
                         const struct ip_addr *addr, const struct ip_addr *model, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	char other[IP_ADDR_TEXT_BYTES];
 	const struct dip_info *sharer = store_lookup_address(store, addr);
 	ip_addr_format(addr, text);
 	if (sharer == nullptr)
@@ -127,7 +126,7 @@ static int check_sharer(const struct store *store, const struct state_index *ind
 		return error_set(err, ERR_INVALID, "between: %s is not of the shared address's family", text);
 	if (block_index_lookup(&index->blocks, addr) != block_index_lookup(&index->blocks, &dip->dip))
 		return error_set(err, ERR_CONFLICT, "between: %s and %s must be in the same network, or both in none", text,
-		                 ip_addr_format(&dip->dip, other));
+		                 IP_ADDR_TEXT(&dip->dip));
 	if (dip_info_is_shared(sharer))
 		return error_set(err, ERR_INVALID, "between: %s is a shared address; name the VM's own address", text);
 	if (dip_info_is_machine(sharer))
@@ -136,7 +135,7 @@ static int check_sharer(const struct store *store, const struct state_index *ind
 		return error_set(err, ERR_INVALID, "between: %s has a via, which a shared address cannot have", text);
 	if (strcmp(store_owner(store, addr), store_owner(store, model)) != 0)
 		return error_set(err, ERR_CONFLICT, "between: %s and %s belong to different tenants", text,
-		                 ip_addr_format(model, other));
+		                 IP_ADDR_TEXT(model));
 	if (count_others(store, index, addr, &dip->dip) >= LIMIT_SHARED_PER_DIP)
 		return error_set(err, ERR_LIMIT, "between: %s shares %d addresses already, which is the limit", text,
 		                 LIMIT_SHARED_PER_DIP);

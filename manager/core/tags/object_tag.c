@@ -6,6 +6,7 @@
 #include "common/base/hash.h"
 #include "common/base/reason.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 
 #define TAG_BITS 53
 
@@ -116,10 +117,9 @@ struct vip_expect object_tag_of(const struct store *s, const struct object_key *
 
 int object_tag_refuse(const struct object_key *key, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (key->kind == OBJECT_DIP)
 		return error_because(err, REASON_OBJECT_CHANGED, "DIP %s has changed since it was read",
-		                     ip_addr_format(&key->addr, text));
+		                     IP_ADDR_TEXT(&key->addr));
 	if (key->kind == OBJECT_GRANT)
 		return error_because(err, REASON_OBJECT_CHANGED, "the grant has changed since it was read");
 	return error_because(err, REASON_OBJECT_CHANGED, "%s %s has changed since it was read",

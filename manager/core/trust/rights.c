@@ -2,10 +2,12 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/covered.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 #include "manager/core/access/access_rules.h"
 
 struct author {
@@ -40,9 +42,8 @@ bool rights_has_network(const struct store *s, const struct identity *who, const
 
 int rights_deny_network(const struct identity *who, struct error *err)
 {
-	char text[IDENTITY_TEXT_BYTES];
 	return error_set(err, ERR_DENIED, "network: no tenant that is granted to %s has this network; see `anantactl %s`",
-	                 identity_format(who, text), who->role == IDENTITY_AGENT ? "host set --tenants" : "grant set");
+	                 IDENTITY_TEXT(who), who->role == IDENTITY_AGENT ? "host set --tenants" : "grant set");
 }
 
 // A host may complete, stop, start again and detach what an operator has attached there.
@@ -80,8 +81,7 @@ static int deny_kind(const struct author *a, const struct change *c, struct erro
 
 static int deny_addr(const struct author *a, const char *field, const struct ip_addr *addr, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	return error_set(err, ERR_DENIED, "%s: %s is not granted to %s", field, ip_addr_format(addr, text), a->text);
+	return error_set(err, ERR_DENIED, "%s: %s is not granted to %s", field, IP_ADDR_TEXT(addr), a->text);
 }
 
 static int check_tenant(const struct author *a, const char *tenant, struct error *err)
@@ -95,8 +95,6 @@ static int check_tenant(const struct author *a, const char *tenant, struct error
 
 static int check_own_node(const struct author *a, const struct change *c, struct error *err)
 {
-	char known[IP_ADDR_TEXT_BYTES];
-	char tried[IP_ADDR_TEXT_BYTES];
 	const bool is_mux = c->key.kind == OBJECT_MUX;
 	if (c->is_delete || strcmp(c->key.name, a->who->name) != 0)
 		return deny_kind(a, c, err);
@@ -107,9 +105,8 @@ static int check_own_node(const struct author *a, const struct change *c, struct
 	if (!is_first && ip_addr_equal(&old->addr6, &c->node.addr6))
 		return 0;
 	return error_set(err, ERR_DENIED, "address: %s has %s, not %s; `anantactl %s set %s --address` changes it", a->text,
-	                 ip_addr_format(is_first ? &old->addr : &old->addr6, known),
-	                 ip_addr_format(is_first ? &c->node.addr : &c->node.addr6, tried), is_mux ? "mux" : "host",
-	                 c->key.name);
+	                 IP_ADDR_TEXT(is_first ? &old->addr : &old->addr6),
+	                 IP_ADDR_TEXT(is_first ? &c->node.addr : &c->node.addr6), is_mux ? "mux" : "host", c->key.name);
 }
 
 // A member of a tenant's groups passes the walls of the tenant's other VMs.
@@ -125,18 +122,16 @@ static int check_tenants_of_policy(const struct author *a, const struct change *
 
 static int deny_prefix(const struct author *a, const char *field, const struct ip_addr *addr, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	return error_set(
 		err, ERR_DENIED,
 		"%s: %s is not in the prefixes of host \"%s\"; an operator attaches it, or runs `anantactl host set "
 		"%s --prefixes`",
-		field, ip_addr_format(addr, text), a->who->name, a->who->name);
+		field, IP_ADDR_TEXT(addr), a->who->name, a->who->name);
 }
 
 int rights_check_takeover(const struct store *s, const struct identity *agent, const struct dip_info *dip,
                           struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct grant *g = store_lookup_grant(s, agent);
 	const char *owner = store_owner(s, &dip->dip);
 	const bool has_dip = may_attach(s, g, &dip->dip);
@@ -144,13 +139,13 @@ int rights_check_takeover(const struct store *s, const struct identity *agent, c
 		return error_set(err, ERR_DENIED,
 		                 "%s: %s is not in the prefixes of host \"%s\"; an operator or a placer prepares the move, or "
 		                 "runs `anantactl host set %s --prefixes`",
-		                 has_dip ? "via" : "dip", ip_addr_format(has_dip ? &dip->via : &dip->dip, text), agent->name,
+		                 has_dip ? "via" : "dip", IP_ADDR_TEXT(has_dip ? &dip->via : &dip->dip), agent->name,
 		                 agent->name);
 	if (owner[0] != '\0' && !grant_has_tenant(g, owner))
 		return error_set(
 			err, ERR_DENIED,
 			"tenant: the tenant of %s is not granted to host \"%s\"; see `anantactl host set %s --tenants`",
-			ip_addr_format(&dip->dip, text), agent->name, agent->name);
+			IP_ADDR_TEXT(&dip->dip), agent->name, agent->name);
 	return 0;
 }
 
@@ -263,7 +258,6 @@ static const struct ip_addr *find_voided_drain(const struct store *s, const stru
 static int check_endpoint(const struct author *a, const struct vip_config *old, const struct vip_config *vip,
                           const struct endpoint *e, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct endpoint *was = old != nullptr ? vip_config_lookup_endpoint(old, e->protocol, e->port) : nullptr;
 	for (uint32_t i = 0; i < e->n_dips; i++)
 		if (check_dip_of_vip(a, old, vip, &e->dips[i].dip, keeps_use(was, e, &e->dips[i]), err) != 0)
@@ -273,7 +267,7 @@ static int check_endpoint(const struct author *a, const struct vip_config *old, 
 		return 0;
 	return error_set(err, ERR_DENIED,
 	                 "dips: an operator has drained %s, so endpoint \"%s\" needs another backend that runs",
-	                 ip_addr_format(drained, text), e->name);
+	                 IP_ADDR_TEXT(drained), e->name);
 }
 
 // A mark ends with its VIP, and covers only the VIP's prefix.
@@ -356,9 +350,7 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 static int check_drain(const struct author *a, const struct object_key *key, struct error *err)
 {
 	struct ip_addr addr;
-	const int code = check_verb(a, GRANT_DRAIN, err);
-	if (code != 0)
-		return code;
+	TRY(check_verb(a, GRANT_DRAIN, err));
 	if (ip_addr_parse(key->name, &addr, nullptr) != 0)
 		return rights_has_dip(a->store, a->grant, &key->addr) ? 0 : deny_addr(a, "dip", &key->addr, err);
 	const struct vip_config *vip = store_lookup_vip(a->store, &addr);
@@ -377,9 +369,7 @@ static int check_undrain(const struct author *a, const struct object_key *key, s
 static int check_group(const struct author *a, const struct change *c, struct error *err)
 {
 	const struct security_group *old = store_lookup_group(a->store, &c->key.addr);
-	const int code = check_verb(a, GRANT_GROUPS, err);
-	if (code != 0)
-		return code;
+	TRY(check_verb(a, GRANT_GROUPS, err));
 	if (!c->is_delete)
 		return check_tenant(a, c->group->tenant, err);
 	if (old != nullptr && grant_has_tenant(a->grant, old->tenant))
@@ -390,9 +380,7 @@ static int check_group(const struct author *a, const struct change *c, struct er
 static int check_network(const struct author *a, const struct change *c, struct error *err)
 {
 	const struct network *old = store_lookup_network(a->store, &c->key.addr);
-	const int code = check_verb(a, GRANT_NETWORKS, err);
-	if (code != 0)
-		return code;
+	TRY(check_verb(a, GRANT_NETWORKS, err));
 	if (!c->is_delete)
 		return check_tenant(a, c->network->tenant, err);
 	return old != nullptr && grant_has_tenant(a->grant, old->tenant) ? 0 : rights_deny_network(a->who, err);
@@ -402,9 +390,7 @@ static int check_members(const struct author *a, const struct change *c, struct 
 {
 	static const struct dip_policy none;
 	const struct dip_policy *old = store_lookup_policy(a->store, &c->key.addr);
-	const int code = check_verb(a, GRANT_GROUPS, err);
-	if (code != 0)
-		return code;
+	TRY(check_verb(a, GRANT_GROUPS, err));
 	if (!rights_has_dip(a->store, a->grant, &c->key.addr))
 		return deny_addr(a, "dip", &c->key.addr, err);
 	old = old != nullptr ? old : &none;

@@ -2,8 +2,10 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 
 static bool has_id(const struct paged_array *a, const struct ip_addr *id)
 {
@@ -15,9 +17,7 @@ static int check_grant(const struct store *s, const struct change *c, struct err
 	const bool is_there = has_id(&s->grants, &c->key.addr);
 	if (c->is_delete)
 		return is_there ? 0 : error_set(err, ERR_NOT_FOUND, "grant: there is none; see `anantactl grant list`");
-	const int code = grant_validate(c->grant, err);
-	if (code != 0)
-		return code;
+	TRY(grant_validate(c->grant, err));
 	const uint32_t most_dips = site_size_limit(SITE_DIPS, s->schema);
 	if (c->grant->max_dips > most_dips)
 		return error_set(err, ERR_INVALID, "max-dips: must be 0 to %u, got %u", most_dips, c->grant->max_dips);
@@ -48,7 +48,6 @@ static int check_cutoff(const struct store *s, const struct standing *old, const
 
 static int check_revocation(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	if (c->is_delete)
 		return has_id(&s->standings, &c->key.addr)
 		           ? 0
@@ -64,7 +63,7 @@ static int check_revocation(const struct store *s, struct change *c, uint64_t no
 	if (!replays_before(s, SCHEMA_SEAMS) && next->revoked_ms > (old != nullptr ? old->revoked_ms : 0))
 		return check_cutoff(s, old, next, now_ms, err);
 	if (old == nullptr)
-		return error_set(err, ERR_NOT_FOUND, "%s was neither revoked nor removed", identity_format(&next->who, who));
+		return error_set(err, ERR_NOT_FOUND, "%s was neither revoked nor removed", IDENTITY_TEXT(&next->who));
 	if (next->admitted[0] == '\0')
 		memcpy(next->admitted, old->admitted, sizeof next->admitted);
 	next->revoked_ms = old->revoked_ms;

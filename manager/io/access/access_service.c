@@ -4,6 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/pod.h"
 #include "common/tls/token_text.h"
 #include "manager/core/access/access_draft.h"
@@ -189,9 +190,7 @@ static int draft_revocation(struct peer *p, const char *id, struct change_list *
 {
 	const struct store *s = store_of(p);
 	struct change c = { .key = object_key_of_name(OBJECT_ACCESS, id), .is_delete = true };
-	const int code = access_rules_check_right(s, &p->who, &c, err);
-	if (code != 0)
-		return code;
+	TRY(access_rules_check_right(s, &p->who, &c, err));
 	const char *own = p->caller.token;
 	if (is_read_only(p) && strcmp(id, own) != 0 && !access_depends_on(s, access_lookup(s, id, 0), nullptr, own))
 		return error_set(err, ERR_DENIED, "a read-only token may revoke only itself and what it has created");

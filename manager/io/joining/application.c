@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/value_text.h"
 #include "common/tls/pki.h"
 #include "common/tls/token_text.h"
 #include "manager/core/access/access_rules.h"
@@ -132,10 +133,9 @@ static int take_proofs(const struct store *store, struct application *a, const s
 
 static int check_gateway(const struct server *s, const struct ip_addr *addr, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (ip_addr_is_unspecified(addr) || roster_find_gateway(s->roster, addr) == nullptr)
 		return 0;
-	return error_set(err, ERR_CONFLICT, "address: %s is the gateway of other nodes", ip_addr_format(addr, text));
+	return error_set(err, ERR_CONFLICT, "address: %s is the gateway of other nodes", IP_ADDR_TEXT(addr));
 }
 
 // Finds out what the state machine would decide now.

@@ -4,6 +4,7 @@
 
 #include "common/base/reason.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/core/lineage/rival_table.h"
 #include "manager/core/lineage/rollback_rules.h"
@@ -365,7 +366,6 @@ static void list_others(struct manager_poll *poll, void *user)
 	const struct server *s = user;
 	const struct store *store = &s->machine.state.store;
 	const struct lineage *l = lineage_service_get(s);
-	char api[IP_ENDPOINT_TEXT_BYTES];
 	struct ip_addr own;
 	uint16_t port;
 	for (uint32_t i = 0; i < store->managers.n; i++)
@@ -378,7 +378,7 @@ static void list_others(struct manager_poll *poll, void *user)
 		return;
 	for (uint32_t i = 0; i < store->muxes.n; i++)
 		if (is_server_absent(s, store_mux(store, i)))
-			add_other(s, poll, ip_endpoint_format(&store_mux(store, i)->addr, port, api));
+			add_other(s, poll, IP_ENDPOINT_TEXT(&store_mux(store, i)->addr, port));
 }
 
 // A manager that has yielded names its successor, which may be a third side.

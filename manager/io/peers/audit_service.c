@@ -7,6 +7,7 @@
 #include "common/base/reason.h"
 #include "common/base/token_bucket.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "manager/core/clock/clock_record.h"
 #include "manager/core/trust/share.h"
 #include "manager/io/peers/commands.h"
@@ -133,27 +134,25 @@ static void add_note(struct event_list *notes, struct cluster_event note)
 
 static void add_revocations(const struct snat_op_list *ops, struct event_list *notes)
 {
-	char text[IP_ENDPOINT_TEXT_BYTES];
 	for (const struct snat_op *op = ops->items; op < ops->items + ops->n; op++)
 		if (op->kind == SNAT_REVOKE)
 			add_note(notes,
 			         event_make(EVENT_LEASES_REVOKED,
-			                    ip_addr_is_unspecified(&op->vip) ? ip_addr_format(&op->dip, text)
-			                                                     : ip_endpoint_format(&op->vip, op->first_port, text),
+			                    ip_addr_is_unspecified(&op->vip) ? IP_ADDR_TEXT(&op->dip)
+			                                                     : IP_ENDPOINT_TEXT(&op->vip, op->first_port),
 			                    "%s", ip_addr_is_unspecified(&op->vip) ? "all of this DIP" : "that of this port"));
 }
 
 // The record outlasts the blocks, so it must name a member now.
 static json_t *name_members(const struct cluster_state *state, const struct change_list *changes)
 {
-	char text[MEMBER_TEXT_BYTES];
 	json_t *names = state->store.networks.n > 0 ? json_array() : nullptr;
 	for (uint32_t i = 0; names != nullptr && i < changes->n; i++) {
 		const struct object_key *key = &changes->items[i].key;
 		const struct network *network = block_index_lookup(&state->index.blocks, &key->addr);
 		const bool is_member = network != nullptr && key->kind != OBJECT_BLOCK_REST;
-		json_array_append_new(names, is_member ? json_string(network_format_dip(network, &key->addr, true, text))
-		                                       : json_null());
+		json_array_append_new(names,
+		                      is_member ? json_string(NETWORK_DIP_TEXT(network, &key->addr, true)) : json_null());
 	}
 	return names;
 }

@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
@@ -66,14 +67,12 @@ void refusals_on_admitted(struct peer *p)
 	const bool is_local = ip_addr_problem(&addr) != nullptr; // loopback: it runs on the manager's machine
 	if (node == nullptr || is_local || ip_addr_equal(&addr, &node->addr) || ip_addr_equal(&addr, &node->addr6))
 		return;
-	char from[IP_ADDR_TEXT_BYTES];
-	char own[IP_ADDR_TEXT_BYTES];
 	char object[NAME_BYTES];
 	char cause[EVENT_CAUSE_BYTES];
 	struct cluster_event e;
 	text_format(object, sizeof object, "%s", p->author);
-	text_format(cause, sizeof cause, "its key is used from %s, but its address is %s", ip_addr_format(&addr, from),
-	            ip_addr_format(&node->addr, own));
+	text_format(cause, sizeof cause, "its key is used from %s, but its address is %s", IP_ADDR_TEXT(&addr),
+	            IP_ADDR_TEXT(&node->addr));
 	if (refused_peers_note(&s->refusals->foreign, server_now(), &addr, EVENT_SUBSCRIPTION_ELSEWHERE, object, cause, &e))
 		event_service_add(s, &e);
 }

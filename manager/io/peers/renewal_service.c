@@ -7,6 +7,8 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
+#include "common/tls/certificate_text.h"
 #include "common/tls/server_names.h"
 #include "manager/io/clock/clock_watch.h"
 #include "manager/io/peers/audit_service.h"
@@ -54,13 +56,10 @@ static void note_failure(struct server *s, const char *whose, const char *why)
 
 void renewal_service_note_issued(struct server *s, const char *author, const char *from, const struct certificate *c)
 {
-	char whose[IDENTITY_TEXT_BYTES];
-	char until[CERTIFICATE_TIME_BYTES];
 	char text[ERROR_TEXT_BYTES];
-	text_format(text, sizeof text, "until %s, fingerprint %s", certificate_format_time(c->until_s, until),
-	            c->fingerprint);
+	text_format(text, sizeof text, "until %s, fingerprint %s", CERTIFICATE_TIME_TEXT(c->until_s), c->fingerprint);
 	s->renewal->n_issued++;
-	audit_service_note(s, AUDIT_RECORD, author, from, "certificate-issued", identity_format(&c->identity, whose), text);
+	audit_service_note(s, AUDIT_RECORD, author, from, "certificate-issued", IDENTITY_TEXT(&c->identity), text);
 }
 
 static void renew_own(struct server *s)
@@ -157,17 +156,16 @@ static void tick(struct server *s)
 void renewal_service_on_expired(struct peer *p)
 {
 	struct error err = {};
-	char day[CERTIFICATE_TIME_BYTES];
 	if (p->renew_after_ms == 0) {
 		ask(p);
 		return;
 	}
 	if (server_clock_ms() / 1000 < p->certificate.from_s)
 		error_set(&err, ERR_DENIED, "certificate refused: not valid before %s (%s)",
-		          certificate_format_time(p->certificate.from_s, day), p->author);
+		          CERTIFICATE_TIME_TEXT(p->certificate.from_s), p->author);
 	else
 		error_set(&err, ERR_DENIED, "certificate refused: expired on %s (%s)",
-		          certificate_format_day(p->certificate.until_s, day), p->author);
+		          CERTIFICATE_DAY_TEXT(p->certificate.until_s), p->author);
 	refusals_on_identity(p, &err);
 	server_close_peer(p, &err);
 }

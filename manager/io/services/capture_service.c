@@ -12,6 +12,7 @@
 #include "common/base/sorted.h"
 #include "common/io/rpc/status_report.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/event_service.h"
@@ -209,10 +210,9 @@ static bool begin_at_all(struct relay *r, const struct capture_request *request)
 
 static void add_text(char *buf, size_t size, const char *what, const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	size_t used = strlen(buf);
 	if (!ip_addr_is_unspecified(addr))
-		text_format(buf + used, size - used, "%s%s %s", used > 0 ? ", " : "", what, ip_addr_format(addr, text));
+		text_format(buf + used, size - used, "%s%s %s", used > 0 ? ", " : "", what, IP_ADDR_TEXT(addr));
 }
 
 static void report_event(const struct relay *relay, const struct capture_request *r)
@@ -221,13 +221,12 @@ static void report_event(const struct relay *relay, const struct capture_request
 	const struct ip_addr *first = !ip_addr_is_unspecified(&r->vip)   ? &r->vip
 	                              : !ip_addr_is_unspecified(&r->dip) ? &r->dip
 	                                                                 : &r->client;
-	char object[IP_ADDR_TEXT_BYTES];
 	char what[EVENT_CAUSE_BYTES] = "";
 	add_text(what, sizeof what, "VIP", &r->vip);
 	add_text(what, sizeof what, "client", &r->client);
 	add_text(what, sizeof what, "DIP", &r->dip);
 	const struct cluster_event e =
-		event_make(EVENT_CAPTURE_BEGUN, ip_addr_format(first, object), "by %s: %s; for %u s, at %u muxes and hosts",
+		event_make(EVENT_CAPTURE_BEGUN, IP_ADDR_TEXT(first), "by %s: %s; for %u s, at %u muxes and hosts",
 	               relay->asker->author, what, (r->duration_ms + 999) / 1000, relay->n_active);
 	event_service_add(s, &e);
 	audit_service_note(s, AUDIT_RECORD, relay->asker->author, conn_peer(relay->asker->conn), e.what, e.object, e.cause);

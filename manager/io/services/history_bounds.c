@@ -2,6 +2,7 @@
 
 #include "common/base/sorted.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/generations.h"
 #include "manager/io/peers/event_service.h"
@@ -27,8 +28,7 @@ static void run(struct server *s)
 		if (bound == nullptr || addr_list_append(&b->found, &h->vip) != 0 ||
 		    sorted_lookup(&h->vip, b->reported.items, b->reported.n, sizeof h->vip, ip_addr_compare_items) != nullptr)
 			continue;
-		char text[IP_ADDR_TEXT_BYTES];
-		const struct cluster_event e = event_make(EVENT_HISTORY_AT_LIMIT, ip_addr_format(&h->vip, text), "%s", bound);
+		const struct cluster_event e = event_make(EVENT_HISTORY_AT_LIMIT, IP_ADDR_TEXT(&h->vip), "%s", bound);
 		event_service_add(s, &e);
 		n_events++;
 	}

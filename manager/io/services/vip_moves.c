@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/node.h"
@@ -12,7 +14,6 @@
 
 void vip_moves_on_request(struct peer *p, struct message *m)
 {
-	char vip[IP_ADDR_TEXT_BYTES];
 	struct server *s = p->server;
 	struct message notice = { .type = MESSAGE_VIP_MOVE_REQUEST, .vip_move = m->vip_move };
 	struct node *mux = roster_lookup(s->roster, ROLE_MUX, m->vip_move.from);
@@ -23,7 +24,7 @@ void vip_moves_on_request(struct peer *p, struct message *m)
 		return;
 	}
 	audit_service_note(s, AUDIT_RECORD, p->author, conn_peer(p->conn), "vip-move-requested",
-	                   ip_addr_format(&m->vip_move.vip, vip), m->vip_move.to);
+	                   IP_ADDR_TEXT(&m->vip_move.vip), m->vip_move.to);
 	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id };
 	reply.version = s->machine.state.store.version;
 	(void)server_send(p, &reply);
@@ -41,14 +42,12 @@ static bool is_recorded(const struct event_ring *events, const struct cluster_ev
 
 static void on_status(struct node *node, const struct node_status *status)
 {
-	char vip[IP_ADDR_TEXT_BYTES];
-	char time[UTC_TEXT_BYTES];
 	const struct cluster_state *state = &node->server->machine.state;
 	for (uint32_t i = 0; node->role == ROLE_MUX && i < status->announce.n_moves; i++) {
 		const struct vip_move *m = &status->announce.moves[i];
 		const struct cluster_event e =
-			event_make(EVENT_VIP_MOVED, ip_addr_format(&m->vip, vip), "from %.40s to %.40s at %s: %s", m->from, m->to,
-		               utc_format(m->time_ms, time), m->cause);
+			event_make(EVENT_VIP_MOVED, IP_ADDR_TEXT(&m->vip), "from %.40s to %.40s at %s: %s", m->from, m->to,
+		               UTC_TEXT(m->time_ms), m->cause);
 		if (store_lookup_vip(&state->store, &m->vip) != nullptr && !is_recorded(&state->events, &e))
 			event_service_add(node->server, &e);
 	}

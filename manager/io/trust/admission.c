@@ -8,6 +8,7 @@
 
 #include "common/base/reason.h"
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -60,13 +61,11 @@ static bool awaits_renewal(const struct store *store, const struct identity *who
 
 static int check_issuer(const struct server *s, const struct conn *c, struct error *err)
 {
-	char text[IDENTITY_TEXT_BYTES];
 	const struct identity *who = &conn_certificate(c)->identity;
 	const enum issuer_status status = conn_issuer_status(c);
 	if (status == ISSUER_ACCEPTED || (status == ISSUER_OUTGOING && awaits_renewal(&s->machine.state.store, who)))
 		return 0;
-	return error_set(err, ERR_DENIED, "the certificate of %s is signed by a retired issuer; %s",
-	                 identity_format(who, text),
+	return error_set(err, ERR_DENIED, "the certificate of %s is signed by a retired issuer; %s", IDENTITY_TEXT(who),
 	                 identity_is_client(who->role) ? "`anantactl context create` makes a new one"
 	                                               : "reset the machine and join it again, or issue a new one");
 }
@@ -90,11 +89,10 @@ static int check_certificate(const struct server *s, const struct conn *c, struc
 
 static int check_open(const struct server *s, const struct conn *c, struct error *err)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	if (conn_is_trusted(c))
 		return check_certificate(s, c, err);
 	return error_set(err, ERR_DENIED, "the CA of the certificate of %s is no longer in ca.crt",
-	                 identity_format(&conn_certificate(c)->identity, who));
+	                 IDENTITY_TEXT(&conn_certificate(c)->identity));
 }
 
 bool admission_trusts(const struct server *s, const struct conn *c)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/value_text.h"
 #include "common/tls/pki.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -154,10 +155,9 @@ static void audit_step(struct peer *p, uint32_t step)
 		                                 [ISSUER_BEGIN] = "issuer-installed",
 		                                 [ISSUER_RENEW] = "certificate-issued",
 		                                 [ISSUER_FINISH] = "issuer-retired" };
-	char own[IDENTITY_TEXT_BYTES];
 	const struct credentials *credentials = p->server->credentials;
 	audit_service_note(p->server, AUDIT_RECORD, p->author, conn_peer(p->conn), words[step],
-	                   identity_format(&credentials_certificate(credentials)->identity, own),
+	                   IDENTITY_TEXT(&credentials_certificate(credentials)->identity),
 	                   credentials_issuers(credentials)->current.fingerprint);
 }
 

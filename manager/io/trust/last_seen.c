@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/tls/certificate_text.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/trust/certificate_watch.h"
@@ -32,11 +33,10 @@ static bool is_node(const struct identity *who)
 static struct sighting last_seen_of(const struct certificate *c, const char *peer)
 {
 	struct sighting sighting = { .who = c->identity, .from_s = c->from_s, .until_s = c->until_s };
-	char name[CERTIFICATE_NAME_BYTES];
 	uint16_t port;
 	memcpy(sighting.fingerprint, c->fingerprint, sizeof sighting.fingerprint);
 	if (c->identity.role == IDENTITY_NONE)
-		text_format(sighting.who.name, sizeof sighting.who.name, "%s", certificate_format_name(c->subject, name));
+		text_format(sighting.who.name, sizeof sighting.who.name, "%s", CERTIFICATE_NAME_TEXT(c->subject));
 	sighting.n_connections = ip_endpoint_parse(peer, &sighting.address, &port, nullptr) == 0;
 	sighting.seen_ms = server_clock_ms();
 	return sighting;

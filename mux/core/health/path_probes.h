@@ -66,7 +66,7 @@ struct path {
 	uint8_t n_full_lost; // of full size, in a row, while small ones were answered
 	uint8_t n_dip_lost; // to DIPs, in a row, while the host itself answered
 	uint8_t n_missed; // lost since a probe last went the whole way of tenants' packets, up to PATH_PROBES_DECISIVE
-	uint8_t state; // enum path_state
+	enum path_state state;
 	bool awaits; // the last probe's answer
 	bool is_used;
 	bool is_often; // probed: it is used, or known to be broken or lossy

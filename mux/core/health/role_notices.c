@@ -11,7 +11,7 @@ struct noticed_backend {
 	bool is_chosen; // it owns a bucket of an endpoint that accepts connections
 	bool is_bypassed; // its probe fails, and not even a pin leads to it
 	bool has_local_rival; // a chosen DIP of its endpoint is on the mux's own server
-	uint8_t sent; // enum backend_role
+	enum backend_role sent;
 };
 
 // A round goes through the VIP's backends, and may take several steps.

@@ -16,7 +16,7 @@
 #define SOURCE_TEST_PAUSE_STEPS 20u
 #define SOURCE_TEST_DOUBLINGS 5
 
-enum source_verdict { SOURCES_UNTESTED, SOURCES_PASSED, SOURCES_FILTERED };
+enum source_verdict : uint8_t { SOURCES_UNTESTED, SOURCES_PASSED, SOURCES_FILTERED };
 
 struct source_test { // sets have a bit for each source
 	uint32_t paused_until;
@@ -26,7 +26,7 @@ struct source_test { // sets have a bit for each source
 	uint8_t n_misses; // rounds in a row
 	uint8_t n_pauses;
 	uint8_t cursor;
-	uint8_t verdict; // enum source_verdict
+	enum source_verdict verdict;
 };
 
 // Begins a round, and returns the set of sources to send from, which is empty during a pause. An earlier round that was

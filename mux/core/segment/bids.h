@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/routes/vip_role.h"
+#include "mux/core/tables/service.h"
 
 #define BID_NEVER UINT32_MAX
 #define BIDS_PER_PAGE 64
@@ -18,10 +19,10 @@ enum bid_flag {
 };
 
 // Who answers the mux (contact.h).
-enum contact_grade { CONTACT_NONE, CONTACT_NEIGHBOR, CONTACT_ROUTER, CONTACT_GRADES };
+enum contact_grade : uint8_t { CONTACT_NONE, CONTACT_NEIGHBOR, CONTACT_ROUTER, CONTACT_GRADES };
 
 // Why an active mux asks a hello's receiver to take the VIP.
-enum offer { OFFER_NONE, OFFER_OPERATOR, OFFER_PREFERRED, OFFER_RESTARTED };
+enum offer : uint8_t { OFFER_NONE, OFFER_OPERATOR, OFFER_PREFERRED, OFFER_RESTARTED };
 
 struct bid {
 	uint32_t tag; // the low half of election_hash
@@ -29,9 +30,9 @@ struct bid {
 	// no evidence of being connected since it became active.
 	uint32_t age_ms;
 	uint8_t flags;
-	uint8_t shortfall; // enum shortfall, of the whole service
-	uint8_t contact; // enum contact_grade
-	uint8_t offer; // enum offer
+	enum shortfall shortfall; // of the whole service
+	enum contact_grade contact;
+	enum offer offer;
 };
 
 // One page of a mux's bids, which are in the order of their VIPs' addresses.
@@ -45,9 +46,12 @@ struct bids {
 	struct bid items[BIDS_PER_PAGE];
 };
 
+// How much a mux wants to hold VIPs. A higher level wins whatever the hashes are.
+enum hello_level : uint8_t { HELLO_OUT, HELLO_DRAINING, HELLO_SERVING };
+
 struct bidder {
 	struct bid bid;
-	uint8_t level; // enum hello_level
+	enum hello_level level;
 	bool is_invited; // by an offer
 	uint64_t hash; // of the mux and the VIP
 };

@@ -34,7 +34,7 @@
 #define CLAIM_PAUSE_US 20000 // between walks over the slots, unless a hold changes
 
 // What roles.h has decided. Without a role, election_hold decides.
-enum claim_role {
+enum claim_role : uint8_t {
 	CLAIM_NO_ROLE,
 	CLAIM_UNDECIDED, // no mux is known to be active
 	CLAIM_STANDBY,
@@ -42,7 +42,7 @@ enum claim_role {
 	CLAIM_ACTIVE,
 };
 
-enum claim_state {
+enum claim_state : uint8_t {
 	CLAIM_ALONE,
 	CLAIM_SUSPECTED, // a single answer may come from an as_is server whose agent has learned of the VIP just after us
 	CLAIM_CONFLICT,
@@ -52,7 +52,7 @@ enum claim_state {
 };
 
 // An announcement that does not wait for its turn.
-enum claim_debt { OWES_NOTHING, OWES_TAKEOVER, OWES_ASSERTION };
+enum claim_debt : uint8_t { OWES_NOTHING, OWES_TAKEOVER, OWES_ASSERTION };
 
 struct claim {
 	struct ip_addr vip;
@@ -66,11 +66,11 @@ struct claim {
 	uint32_t links; // the set of those on which it is announced (segment.h)
 	uint32_t announcer; // the last peer of higher rank that announced it, as in struct election_vip
 	struct mac other; // the last foreign machine or keeper that was heard
-	uint8_t state; // enum claim_state
-	uint8_t debt; // enum claim_debt
-	uint8_t role; // enum claim_role
-	uint8_t hold; // enum hold
-	uint8_t tenure; // enum tenure
+	enum claim_state state;
+	enum claim_debt debt;
+	enum claim_role role;
+	enum hold hold;
+	enum tenure tenure;
 	uint8_t n_probes; // of the probation
 	uint8_t n_unanswered; // probes or polls since `other` was heard
 	uint8_t n_announced; // of the present series

@@ -344,7 +344,7 @@ struct hello election_greet(const struct election *e, struct election_peer *p, s
 	p->greet_at = mono_add_us(now, pause_until_hello_us(p, now));
 	return (struct hello){ .from = e->addr,
 		                   .to = p->addr,
-		                   .level = (uint8_t)e->level,
+		                   .level = e->level,
 		                   .seen_level = p->is_alive ? p->last.level : HELLO_OUT,
 		                   .n_returns = p->n_returns,
 		                   .stamp = e->stamp_base + now.us,

@@ -23,7 +23,7 @@
 #define ELECTION_GRACE_US 1000000 // an unknown digest is taken for an update that is still on its way to us
 #define ELECTION_GENERATIONS 64
 
-enum hold {
+enum hold : uint8_t {
 	HOLD_NONE,
 	HOLD_QUIET, // it answers, but does not announce: a mux with a newer configuration probably holds the VIP
 	HOLD_FULL,

@@ -18,15 +18,12 @@
 #define HELLO_BYTES 96 // without the trailer
 #define HELLO_BYTES_MAX (HELLO_BYTES + 10 + 4 * PENALTIES_LISTED_MAX + 23 + 10 * BIDS_PER_PAGE + 6 * PRIORITIES_MAX)
 
-// How much a mux wants to hold VIPs. A higher level wins whatever the hashes are.
-enum hello_level { HELLO_OUT, HELLO_DRAINING, HELLO_SERVING };
-
 struct hello {
 	struct ip_addr from;
 	struct ip_addr to;
 	struct mac mac; // the sender's
-	uint8_t level; // enum hello_level
-	uint8_t seen_level; // the receiver's, as the sender knows it
+	enum hello_level level;
+	enum hello_level seen_level; // the receiver's, as the sender knows it
 	uint8_t n_returns; // a change asks the receiver to announce its VIPs again
 	uint64_t stamp; // the sender's clock, in microseconds from a random start
 	uint64_t echo; // the last stamp that the sender has had from the receiver

@@ -16,7 +16,7 @@
 #define PENALTY_MASK 15u
 
 // A penalty is TENURES times the enum shortfall, plus one of these. A VIP without a role (roles.h) is always fresh.
-enum tenure { TENURE_ACTIVE, TENURE_FRESH, TENURE_STANDBY, TENURE_FAILED, TENURES };
+enum tenure : uint8_t { TENURE_ACTIVE, TENURE_FRESH, TENURE_STANDBY, TENURE_FAILED, TENURES };
 
 #define PENALTY_ABSENT (SHORTFALL_TOTAL * (int)TENURES + TENURE_STANDBY)
 

@@ -10,7 +10,7 @@
 bool service_is_refusing(const struct stand_in_source *from);
 
 // How well this mux can serve a VIP's clients. A spare or drained DIP counts as a partial shortfall.
-enum shortfall { SHORTFALL_NONE, SHORTFALL_PARTIAL, SHORTFALL_TOTAL };
+enum shortfall : uint8_t { SHORTFALL_NONE, SHORTFALL_PARTIAL, SHORTFALL_TOTAL };
 
 struct vip_service {
 	uint32_t placement; // as in struct vip_announcement
@@ -18,7 +18,7 @@ struct vip_service {
 		absent_servers; // with stays_at_holder: the complement of a Bloom filter of the servers that have a backend
 	int16_t weight;
 	bool is_barred; // this mux must not hold it
-	uint8_t shortfall; // enum shortfall
+	enum shortfall shortfall;
 	bool is_withdrawn;
 	bool stays_at_holder;
 	bool may_tunnel; // the mux reaches a backend on another server that serves one of the endpoints

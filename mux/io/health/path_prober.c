@@ -7,6 +7,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/value_text.h"
 #include "mux/core/health/role_notices.h"
 #include "mux/core/path/host_probe.h"
 #include "mux/io/updater.h"
@@ -166,7 +167,6 @@ static bool loses_large_probes(const struct path_prober *p)
 // Quotes the routers' errors as troubles. Anybody can forge one, so they count only while probes are lost.
 static void report_too_big(struct path_prober *p, struct mono_time now)
 {
-	char router[IP_ADDR_TEXT_BYTES];
 	char object[NAME_BYTES];
 	p->too_big_due = mono_add_us(now, PATH_PROBES_USED_US);
 	for (struct too_big *t = p->too_big; t < p->too_big + TOO_BIG_ROUTERS; t++) {
@@ -174,7 +174,7 @@ static void report_too_big(struct path_prober *p, struct mono_time now)
 			continue;
 		if (mono_elapsed_us(t->at, now) >= TOO_BIG_US)
 			t->mtu = 0;
-		text_format(object, sizeof object, "router %s", ip_addr_format(&t->router, router));
+		text_format(object, sizeof object, "router %s", IP_ADDR_TEXT(&t->router));
 		if (t->mtu != 0 && loses_large_probes(p))
 			node_trouble_begin(p->parts.troubles, TROUBLE_PACKETS_TOO_BIG, object,
 			                   "it reports \"packet too big, MTU %u\", but the tunnels need %u bytes", t->mtu,

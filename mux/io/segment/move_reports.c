@@ -2,6 +2,7 @@
 
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 
 static void name_mux(const struct store *store, const struct ip_addr *addr, char ret_name[NAME_BYTES])
 {
@@ -31,7 +32,6 @@ static void send_unsent(struct move_reports *r)
 
 void move_reports_collect(struct move_reports *r, struct segment *segment)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr vip;
 	struct role_move taken;
 	while (segment_take_move(segment, &vip, &taken)) {
@@ -44,7 +44,7 @@ void move_reports_collect(struct move_reports *r, struct segment *segment)
 		name_mux(r->store, &taken.from, move->from);
 		name_mux(r->store, &taken.to, move->to);
 		text_copy(move->cause, sizeof move->cause, move_cause_text(taken.cause));
-		log_info("vip-moved", "vip=%s from=%s to=%s text=\"%s\"", ip_addr_format(&vip, text), move->from, move->to,
+		log_info("vip-moved", "vip=%s from=%s to=%s text=\"%s\"", IP_ADDR_TEXT(&vip), move->from, move->to,
 		         move->cause);
 	}
 	send_unsent(r);

@@ -12,6 +12,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/bpf/loader/shared_uplink.h"
+#include "common/model/value_text.h"
 #include "mux/io/segment/link_groups.h"
 #include "mux/io/segment/move_reports.h"
 
@@ -135,7 +136,6 @@ static uint32_t count_conflicts(const struct claims *claims)
 static void review_conflicts(struct segment_speaker *s)
 {
 	char objects[SEGMENT_CONFLICTS_SHOWN][NAME_BYTES];
-	char text[IP_ADDR_TEXT_BYTES];
 	struct node_troubles *troubles = s->parts.troubles;
 	const uint32_t n_all = count_conflicts(&s->segments[0].claims) + count_conflicts(&s->segments[1].claims);
 	const char *more = n_all > SEGMENT_CONFLICTS_SHOWN ? " (further such VIPs are not listed)" : "";
@@ -148,7 +148,7 @@ static void review_conflicts(struct segment_speaker *s)
 				continue;
 			event_object_format_addr(EVENT_OBJECT_VIP, &c->vip, objects[n]);
 			node_trouble_begin(troubles, TROUBLE_VIP_CONFLICT, objects[n++], "the machine at %s %s%s",
-			                   mac_format(c->other.bytes, text),
+			                   MAC_TEXT(c->other.bytes),
 			                   claim_is_yielded(c) ? "had this address first, so the mux does not answer for it"
 			                                       : "answers for it, too",
 			                   more);

@@ -8,7 +8,7 @@
 
 #include "common/base/check.h"
 
-// Of <sanitizer/allocator_interface.h>, which gcc 12 does not install.
+// This comes from <sanitizer/allocator_interface.h>, which only Clang installs.
 // NOLINTNEXTLINE(bugprone-reserved-identifier)
 int __sanitizer_install_malloc_and_free_hooks(void (*on_malloc)(const volatile void *, size_t),
                                               void (*on_free)(const volatile void *));

@@ -2,6 +2,7 @@
 
 #include "common/io/netlink/kernel_claims.h"
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 
 enum { MUX_PROTOCOL = 205, AGENT_PROTOCOL = 206, MUX_TABLE = 999205, AGENT_TABLE = 999206 };
 
@@ -76,7 +77,6 @@ void tap_routes_fini(struct tap_routes *t)
 
 void tap_routes_use(struct tap_routes *t, bool is_ip6, const struct ip_addr *gateway)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct netlink_route route = t->defaults[is_ip6];
 	if (route.link_index == 0 || ip_addr_equal(&route.gateway, gateway))
 		return;
@@ -86,7 +86,7 @@ void tap_routes_use(struct tap_routes *t, bool is_ip6, const struct ip_addr *gat
 	if (netlink_add_route(t->netlink, &route, nullptr) != 0)
 		return;
 	t->defaults[is_ip6] = route;
-	log_info("default-route", "family=ipv%d gateway=%s", is_ip6 ? 6 : 4, ip_addr_format(gateway, text));
+	log_info("default-route", "family=ipv%d gateway=%s", is_ip6 ? 6 : 4, IP_ADDR_TEXT(gateway));
 }
 
 void tap_routes_remove(struct netlink *nl, enum node_role role)

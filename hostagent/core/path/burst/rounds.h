@@ -46,10 +46,10 @@ static HOT_PATH bool round_lines_prefetch(const struct round_lines *l)
 {
 	if (l->n == ROUNDS_GROUP) // unrolled
 		for (size_t i = 0; i < ROUNDS_GROUP; i++)
-			cache_prefetch(l->at[i]);
+			__builtin_prefetch(l->at[i]);
 	else
 		for (size_t i = 0; i < l->n; i++)
-			cache_prefetch(l->at[i]);
+			__builtin_prefetch(l->at[i]);
 	return l->n > 0;
 }
 
@@ -78,12 +78,12 @@ static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays
 	p->in.candidate = place;
 	if (__builtin_expect(place == FLOW_NO_CANDIDATE, 0))
 		return false;
-	cache_prefetch(&arrays.meters[place]);
+	__builtin_prefetch(&arrays.meters[place]);
 	const struct flow_addrs *addrs = &arrays.addrs6[place];
 	__asm__("" : "+r"(addrs)); // or gcc branches
-	cache_prefetch(&arrays.entries[place]);
+	__builtin_prefetch(&arrays.entries[place]);
 	addrs = (p->wait & 1) != 0 ? addrs : (const void *)p; // which is in the cache
-	cache_prefetch(addrs->remote);
+	__builtin_prefetch(addrs->remote);
 	return true;
 }
 
@@ -97,10 +97,10 @@ static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays
 		metering_prefetch_handshake(a, place);
 		return;
 	}
-	cache_prefetch(&a->fastpath->flows[place]);
-	cache_prefetch(&a->fastpath->flows[place].vip); // the array is not aligned to lines
+	__builtin_prefetch(&a->fastpath->flows[place]);
+	__builtin_prefetch(&a->fastpath->flows[place].vip); // the array is not aligned to lines
 	if (direction == FLOW_REPLY)
-		cache_prefetch(&a->fastpath->ways6[place]);
+		__builtin_prefetch(&a->fastpath->ways6[place]);
 }
 
 // Prefetches the further lines that the packets need, which their entries name once they have arrived (round 3). With
@@ -118,11 +118,11 @@ static HOT_PATH void rounds_follow_flows(const struct agent *a, const struct age
 		if (__builtin_expect(p->wait < WAIT_BURST || place == FLOW_NO_CANDIDATE, 0))
 			continue;
 		const struct flow_entry *e = &arrays.entries[place];
-		cache_prefetch(volumes->of + arrays.meters[place]);
+		__builtin_prefetch(volumes->of + arrays.meters[place]);
 		if (__builtin_expect(!((int)flow_entry_is_steady(e, direction, 0) | flow_entry_is_packed(e)), 0))
 			rounds_follow_rare(a, p, direction);
 		if (direction == FLOW_REPLY && __builtin_expect(p->wait >= WAIT_AS_IS, 0))
-			cache_prefetch(agent_config_member_line(a->config, e->dip, e->vip));
+			__builtin_prefetch(agent_config_member_line(a->config, e->dip, e->vip));
 	}
 }
 

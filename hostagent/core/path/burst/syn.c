@@ -20,15 +20,15 @@ static struct endpoint_owners *const *owners_slot_of(const struct agent *a, cons
 
 void syn_burst_prefetch_slots(const struct agent *a, const struct packet *p)
 {
-	cache_prefetch(meter_chain_of(a, p));
-	cache_prefetch(owners_slot_of(a, p));
+	__builtin_prefetch(meter_chain_of(a, p));
+	__builtin_prefetch(owners_slot_of(a, p));
 }
 
 void syn_burst_prefetch_items(const struct agent *a, const struct packet *p)
 {
 	const struct meter *meter = &a->meters->items[*meter_chain_of(a, p)];
-	cache_prefetch(&meter->key);
-	cache_prefetch(&meter->counts.open);
+	__builtin_prefetch(&meter->key);
+	__builtin_prefetch(&meter->counts.open);
 	__builtin_prefetch(*owners_slot_of(a, p)); // it may be NULL
 }
 

@@ -100,7 +100,7 @@ static void prefetch_removal(const struct agent *a, const struct flow_entry *e)
 	if (!flow_entry_is_snat(e) || a->snat == nullptr || e->protocol != IP_PROTO_TCP)
 		return;
 	const struct snat_lead lead = snat_lead_of(a->snat, snat_dip_lookup(a->snat, e->dip), e->remote, e->remote_port);
-	cache_prefetch(snat_lead_line(a->snat, &lead));
+	__builtin_prefetch(snat_lead_line(a->snat, &lead));
 }
 
 // Finds up to EXPIRED_TOGETHER of them; no entry comes twice, as the budget ends with the table.

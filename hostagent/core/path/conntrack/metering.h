@@ -31,9 +31,9 @@ static inline void metering_prefetch_handshake(const struct agent *a, uint32_t p
 	if (a->meters == nullptr)
 		return;
 	const struct meter *meter = &a->meters->items[a->flows.meters[place]];
-	cache_prefetch(&a->flows.handshakes[place]);
-	cache_prefetch(&meter->n_pending);
-	cache_prefetch(&meter->counts.open);
+	__builtin_prefetch(&a->flows.handshakes[place]);
+	__builtin_prefetch(&meter->n_pending);
+	__builtin_prefetch(&meter->counts.open);
 }
 
 static inline uint16_t metering_meter_of(const struct agent *a, const struct flow_entry *e)

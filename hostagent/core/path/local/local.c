@@ -20,6 +20,17 @@ bool local_take(struct agent *a, struct agent_packet *io, struct decision *d)
 	case PACKET_MUX_PROBE: mux_probe_take(a, io, d); break;
 	case PACKET_VRRP: vrrp_take(a, io, d); break;
 	case PACKET_FASTPATH: return fastpath_take_message(a, &io->in, d);
+	case PACKET_FLOW:
+	case PACKET_FRAGMENT:
+	case PACKET_LATER_FRAGMENT:
+	case PACKET_ERROR:
+	case PACKET_OTHER:
+	case PACKET_HOST:
+	case PACKET_MOVED_AWAY:
+	case PACKET_MOVED_HERE:
+	case PACKET_TOO_BIG:
+	case PACKET_UNCUT:
+	case PACKET_INVALID:
 	default: decide_as_is(d, io->in.origin == FROM_HOST ? AGENT_TO_UPLINK : AGENT_TO_TAP); break;
 	}
 	return true;

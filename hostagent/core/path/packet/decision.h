@@ -6,7 +6,7 @@
 #include "hostagent/core/path/packet/addresses.h"
 #include "hostagent/core/path/packet/frame.h"
 
-enum action {
+enum action : uint8_t {
 	ACTION_DROP, // without a reason: the packet was for the agent itself
 	ACTION_TO_VM, // at `port`
 	ACTION_TO_UPLINK, // to a gateway
@@ -18,7 +18,7 @@ enum action {
 };
 
 // The resolver that has decided. From BY_CHAIN on, a decision holds for a single packet, and not for a large frame.
-enum resolver {
+enum resolver : uint8_t {
 	BY_NONE,
 	BY_FLOW,
 	BY_WHOLE,
@@ -36,7 +36,7 @@ enum resolver {
 	BY_NETWORK,
 };
 
-enum flow_op {
+enum flow_op : uint8_t {
 	OP_NONE,
 	OP_FOLLOW, // the packet belongs to the translated `flow`
 	OP_TOUCH, // the same without Fastpath and pins
@@ -51,7 +51,7 @@ enum flow_op {
 	OP_OPEN_SNAT, // on a leased port; without one the packet is held or refused
 };
 
-enum rewrite {
+enum rewrite : uint8_t {
 	REWRITE_NONE,
 	REWRITE_FLOW, // VIP:port to DIP:port or back, by `flow`, or by `tuple` if that is NULL. An as_is flow keeps the VIP
 	REWRITE_ERROR, // the same of an ICMP error about `flow`
@@ -67,7 +67,7 @@ enum rewrite {
 };
 
 // The filter's task.
-enum walls_check {
+enum walls_check : uint8_t {
 	WALLS_IN = 1, // may a remote begin the translated connection `tuple`?
 	WALLS_OUT = 2, // may the VM?
 	WALLS_TRACK = 4, // evaluate and track the packet as one to or from `dip` itself
@@ -75,7 +75,7 @@ enum walls_check {
 };
 
 // The counters of a packet that gets through.
-enum traffic_class {
+enum traffic_class : uint8_t {
 	COUNT_NOTHING,
 	COUNT_PLAIN_IN,
 	COUNT_PLAIN_OUT,
@@ -91,7 +91,7 @@ enum traffic_class {
 };
 
 // The counter of a flow that begins.
-enum opening {
+enum opening : uint8_t {
 	OPENS_UNCOUNTED,
 	OPENS_BY_FILTER,
 	OPENS_NEW,
@@ -140,7 +140,7 @@ enum decision_note {
 };
 
 // What the owner of a bucket does about its candidate (conntrack/passing.h).
-enum passing_step {
+enum passing_step : uint8_t {
 	PASSING_NOTHING,
 	PASSING_OFFER,
 	PASSING_PASS, // the SYN goes to the candidate for good
@@ -158,7 +158,7 @@ struct passing_side {
 
 // The changes that a packet of an endpoint with candidates makes.
 struct passing {
-	uint8_t step; // enum passing_step
+	enum passing_step step;
 	bool has_answer; // of the candidate
 	struct passing_side owner;
 	struct passing_side candidate;
@@ -167,13 +167,13 @@ struct passing {
 #define DECISION_DISPLACED_MAX 3 // both keys of a new flow, and the key that a VM sees of a call to itself
 
 struct decision {
-	uint8_t action; // enum action
+	enum action action;
 	uint8_t reason; // enum drop_reason. With another action than ACTION_DROP, an answer goes in the packet's place
-	uint8_t by; // enum resolver
-	uint8_t flow_op; // enum flow_op
-	uint8_t rewrite; // enum rewrite
-	uint8_t walls; // enum walls_check
-	uint8_t traffic; // enum traffic_class
+	enum resolver by;
+	enum flow_op flow_op;
+	enum rewrite rewrite;
+	enum walls_check walls;
+	enum traffic_class traffic;
 	uint8_t n_displaced;
 	uint32_t notes; // enum decision_note
 	struct addr_ref dip; // the local DIP whose packet it is
@@ -184,10 +184,10 @@ struct decision {
 	uint16_t mtu; // also of AGENT_CUT: the size of fragments, or 0
 	uint16_t hold_slot;
 	uint16_t mark; // of a tunnel
-	uint8_t verdict; // enum agent_verdict
-	uint8_t again; // enum packet_origin
+	enum agent_verdict verdict;
+	enum packet_origin again;
 	uint8_t state; // enum flow_state, maybe with FLOW_IS_SNAT
-	uint8_t opening; // enum opening
+	enum opening opening;
 	uint8_t shard;
 	bool keeps_client; // the new flow's endpoint has affinity
 	uint32_t id;

@@ -15,7 +15,7 @@
 #define AGENT_ADVERTISEMENT_BYTES_MAX \
 	(ND_ROUTER_ADVERTISEMENT_BYTES + GUEST_ROUTES_MAX * ND_PREFIX_BYTES) // but for these
 
-enum agent_verdict {
+enum agent_verdict : uint8_t {
 	AGENT_DROP, // reason says why; counted already. DROP_NONE: it was for the agent itself
 	AGENT_TO_UPLINK,
 	AGENT_TO_TAP, // the host's own traffic, unchanged; or the answer to a probe
@@ -29,7 +29,7 @@ enum agent_verdict {
 };
 
 // The path on which a frame waits for its flow, within a burst.
-enum agent_wait {
+enum agent_wait : uint8_t {
 	WAIT_NOTHING, // the verdict is there
 	WAIT_SCALAR, // ingress has read it
 	// The rest are the forms of the burst path. Those of IPv6 are odd.
@@ -57,7 +57,7 @@ struct agent_packet {
 	// Of AGENT_HOLD and AGENT_HOLD_FRAGMENT. Of what is sent: 1 + the lane of the shaper in which it must wait first; else 0, as it came in.
 	uint16_t hold_slot;
 	// The core's own.
-	uint8_t wait; // enum agent_wait
+	enum agent_wait wait;
 	const struct flow_bucket *bucket; // of in.hash, on the burst path
 	struct packet in;
 };

@@ -12,7 +12,7 @@ struct handover {
 	struct addr_ref dip; // for FROM_MUX and FROM_NEIGHBOR the receiver, for FROM_VM the sender
 	be16 mark; // as a tunnel would have it
 	uint16_t trailer_bytes;
-	uint8_t origin; // enum packet_origin
+	enum packet_origin origin;
 	uint8_t n_hops; // at least 1
 };
 

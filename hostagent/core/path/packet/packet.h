@@ -5,7 +5,7 @@
 #include "common/packet/icmp_error.h"
 #include "hostagent/core/config/config.h"
 
-enum packet_origin {
+enum packet_origin : uint8_t {
 	FROM_MUX, // to a VIP: from a mux or another agent, or to an address that this host announces
 	FROM_NETWORK, // from the uplink, to anything else
 	FROM_NEIGHBOR, // from another VM of this host, whose own stages it has passed
@@ -13,7 +13,7 @@ enum packet_origin {
 	FROM_HOST, // from the host's kernel
 };
 
-enum packet_kind {
+enum packet_kind : uint8_t {
 	PACKET_FLOW, // it has the key of a flow
 	PACKET_ERROR, // an ICMP error, which belongs to the flow of the packet inside
 	PACKET_OTHER, // no translated flow can have it
@@ -58,8 +58,8 @@ struct fragment_decision {
 
 struct packet {
 	const uint8_t *frame;
-	uint8_t origin; // enum packet_origin
-	uint8_t kind; // enum packet_kind
+	enum packet_origin origin;
+	enum packet_kind kind;
 	uint8_t status; // enum drop_reason: the parser's result, or why the packet is invalid
 	bool is_to_outside; // to the host's outside address, without a mux
 	uint16_t n_packets; // that it stands for: more than one in a large frame

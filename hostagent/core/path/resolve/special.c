@@ -66,6 +66,20 @@ void resolve_special(const struct agent *a, const struct packet *p, struct decis
 	case PACKET_MOVED_HERE: moves_restore(p, d); break;
 	case PACKET_TOO_BIG: decide_too_big(a, p, d, a->uplink_mtu); break;
 	case PACKET_UNCUT: decide_as_is(d, AGENT_CUT); break;
+	case PACKET_FLOW:
+	case PACKET_FRAGMENT:
+	case PACKET_ERROR:
+	case PACKET_OTHER:
+	case PACKET_HOST:
+	case PACKET_ARP:
+	case PACKET_ND:
+	case PACKET_DHCP:
+	case PACKET_GATEWAY_ECHO:
+	case PACKET_HEALTH_PROBE:
+	case PACKET_MUX_PROBE:
+	case PACKET_VRRP:
+	case PACKET_FASTPATH:
+	case PACKET_INVALID:
 	default: decide_drop(d, p->status); break;
 	}
 }

@@ -38,7 +38,7 @@
 #define FASTPATH_NOTES 256u // messages that wait to be sent, a power of two
 #define FASTPATH_MARK 1u // in the place of the hop mark (chain.h): a direct packet
 
-enum fastpath_state {
+enum fastpath_state : uint8_t {
 	FASTPATH_WATCHED, // its packets may be messages: UDP with port 0
 	FASTPATH_SYN,
 	FASTPATH_OFFERED,
@@ -59,7 +59,7 @@ struct fastpath_flow { // of one that is packed waits_ms is in its entry, and he
 		uint32_t sent_ms; // before DIRECT: when the flow's last packet went by the muxes; 0: none since the state began
 		uint32_t waits_ms; // DIRECT: since when the VM's data waits for any packet from there; 0: it does not
 	};
-	uint8_t state; // enum fastpath_state
+	enum fastpath_state state;
 	bool is_here : 1; // the other VM is on this host
 	bool is_located : 1; // this side has told the other one a locator
 	union {

@@ -20,14 +20,14 @@ struct ending_dips {
 
 #define IDLE_WORDS_MAX 256u
 
-enum idle_word_kind { WORD_QUERY_SOCKET, WORD_QUERY_VM, WORD_RESET_VM, WORD_RESET_REMOTE };
+enum idle_word_kind : uint8_t { WORD_QUERY_SOCKET, WORD_QUERY_VM, WORD_RESET_VM, WORD_RESET_REMOTE };
 
 // What is to be said, about a flow that may have gone since.
 struct idle_word {
 	uint32_t entry_idx;
 	uint32_t check; // of the entry
 	be32 seq; // of a RST
-	uint8_t kind; // enum idle_word_kind
+	enum idle_word_kind kind;
 };
 
 struct idle_resets {

@@ -3,6 +3,7 @@
 
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
 #include "common/tls/token_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/plan/edit.h"
@@ -91,7 +92,6 @@ static int check_nulls(struct api_call *call, const json_t *args)
 // A token ends with its creator, so it may live less long than its caller thinks.
 static void warn_of_short_life(const struct access_request *r, const struct access_token *t, json_t *result)
 {
-	char end[UTC_TEXT_BYTES];
 	const bool is_code = t->kind == ACCESS_CODE;
 	const uint64_t from_ms = r->step == ACCESS_ROTATE ? clock_ms(CLOCK_REALTIME) : t->created_ms;
 	const uint64_t end_ms = is_code ? t->session_ends_ms : t->expires_ms;
@@ -103,7 +103,7 @@ static void warn_of_short_life(const struct access_request *r, const struct acce
 		return;
 	json_t *warning = json_sprintf(
 		"ttl: the %s ends at %s, earlier than %s, because it cannot outlive the %s", is_code ? "session" : "token",
-		utc_format(end_ms, end), r->ttl_s != 0 ? "requested" : "by default",
+		UTC_TEXT(end_ms), r->ttl_s != 0 ? "requested" : "by default",
 		t->person[0] != '\0'
 			? "sign-on that has created it; an operator can create a lasting one with `anantactl access create`"
 			: "token or certificate that has created it");

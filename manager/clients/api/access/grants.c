@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/plan/body.h"
@@ -66,12 +67,11 @@ static int list_grants(struct api_call *call, json_t *args, json_t **ret_result)
 
 static int show_grant(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	struct target t = {};
 	if (fetch_grant(call, args, &t) != 0)
 		return call->err.code;
 	if (t.grant == nullptr)
-		return error_set(&call->err, ERR_NOT_FOUND, "grant: %s has none", identity_format(&t.who, who));
+		return error_set(&call->err, ERR_NOT_FOUND, "grant: %s has none", IDENTITY_TEXT(&t.who));
 	edit_set_etag(call, t.tagged);
 	*ret_result = object_json_of_grant(t.grant);
 	return 0;
@@ -94,12 +94,11 @@ static json_t *make_warnings(const struct store *state, const struct target *t, 
 static int submit_grant(struct api_call *call, const json_t *args, const struct target *t, struct change *c,
                         json_t **ret_result)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	struct submission s = { .changes = { 1, 1, c } };
 	if (edit_submit(call, args, t->tagged, &s) != 0)
 		return call->err.code;
 	*ret_result = submission_result(&s, c->is_delete ? "deleted" : "set",
-	                                json_pack("{s:s, s:o*}", "grant", identity_format(&t->who, who), "warnings",
+	                                json_pack("{s:s, s:o*}", "grant", IDENTITY_TEXT(&t->who), "warnings",
 	                                          make_warnings(&call->state, t, c->is_delete ? nullptr : c->grant)));
 	if (t->grant != nullptr && !c->is_delete)
 		body_warn_of_losses("the grant", object_json_of_grant(t->grant), object_json_of_grant(c->grant), *ret_result);

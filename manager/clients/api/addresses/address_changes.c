@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/model/qualified_name.h"
+#include "common/model/value_text.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/api/addresses/attachment.h"
@@ -179,13 +180,12 @@ static int read_names(struct api_call *call, const json_t *args, struct dip_info
 // The managers ignore the stop of another VM. A caller who has mistyped a name should hear of it.
 static int check_stop(const json_t *args, const struct dip_info *dip, const struct dip_info *asked, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (dip_info_is_shared(dip))
 		return error_set(err, ERR_CONFLICT, "dip: %s is a shared address; stop the VM by its own address",
-		                 ip_addr_format(&dip->dip, text));
+		                 IP_ADDR_TEXT(&dip->dip));
 	if (strcmp(dip->vm, asked->vm) != 0 || (dip->move.number == 0 && strcmp(dip->host, asked->host) != 0))
-		return error_set(err, ERR_CONFLICT, "dip: %s belongs to VM \"%s\" on host \"%s\"",
-		                 ip_addr_format(&dip->dip, text), dip->vm, dip->host);
+		return error_set(err, ERR_CONFLICT, "dip: %s belongs to VM \"%s\" on host \"%s\"", IP_ADDR_TEXT(&dip->dip),
+		                 dip->vm, dip->host);
 	if (json_given(args, "host") == nullptr && dip->move.other_interface[0] != '\0')
 		return error_set(err, ERR_CONFLICT, "host: is needed, since VM \"%s\" moves between \"%s\" and \"%s\"", dip->vm,
 		                 dip->host, dip->move.other_host);
@@ -241,18 +241,16 @@ static json_t *warn_of_vips(const char *dip, const json_t *vips)
 // A DIP that moves, or has moved, only leaves the host.
 static int confine_to_host(const struct dip_info *dip, const char *host, struct change *delete, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (!dip->is_stopped && dip->move.number != 0 && !dip_info_is_shared(dip))
 		*delete = change_of_step(dip, host, MOVE_LEAVE);
 	else if (strcmp(dip->host, host) != 0)
 		return error_set(err, ERR_CONFLICT, "dip: %s is attached on host \"%s\", not on \"%s\"",
-		                 ip_addr_format(&dip->dip, text), dip->host, host);
+		                 IP_ADDR_TEXT(&dip->dip), dip->host, host);
 	return 0;
 }
 
 static int delete_address(struct api_call *call, json_t *args, bool must_be_shared, json_t **ret_result)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct dip_info asked = { .dip = json_get_addr(args, "dip") };
 	struct change delete = { .key = object_key_of_addr(OBJECT_DIP, &asked.dip), .is_delete = true };
 	struct submission s = { .changes = { 1, 1, &delete } };
@@ -262,8 +260,7 @@ static int delete_address(struct api_call *call, json_t *args, bool must_be_shar
 		return call->err.code;
 	const struct dip_info *dip = store_lookup_address(&call->state, &asked.dip);
 	if (must_be_shared && (dip == nullptr || !dip_info_is_shared(dip)))
-		return error_set(&call->err, ERR_NOT_FOUND, "dip: %s is not a shared address",
-		                 ip_addr_format(&asked.dip, text));
+		return error_set(&call->err, ERR_NOT_FOUND, "dip: %s is not a shared address", IP_ADDR_TEXT(&asked.dip));
 	const char *host = asked.host[0] != '\0' ? asked.host : nullptr;
 	if ((dip != nullptr && host != nullptr && confine_to_host(dip, host, &delete, &call->err) != 0) ||
 	    edit_submit(call, args, delete.key, &s) != 0)
@@ -303,7 +300,6 @@ int addresses_unshare(struct api_call *call, json_t *args, json_t **ret_result)
 // A VM with groups in one family is still open in the other.
 static json_t *warn_of_other_dips(const struct store *state, const struct dip_info *dip)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	json_t *warnings = json_array();
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *other = store_dip(state, i);
@@ -311,8 +307,8 @@ static json_t *warn_of_other_dips(const struct store *state, const struct dip_in
 			continue;
 		const struct dip_policy *p = store_lookup_policy(state, &other->dip);
 		if (p == nullptr || p->n_groups == 0)
-			json_array_append_new(warnings, json_sprintf("the VM's other DIP, %s, has no security groups",
-			                                             ip_addr_format(&other->dip, text)));
+			json_array_append_new(
+				warnings, json_sprintf("the VM's other DIP, %s, has no security groups", IP_ADDR_TEXT(&other->dip)));
 	}
 	return warnings;
 }

@@ -2,13 +2,13 @@
 
 #include <string.h>
 
+#include "common/model/value_text.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/rpc/network_cache.h"
 
 int address_refuse_unknown(struct api_call *call, const struct ip_addr *dip)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	return error_set(&call->err, ERR_NOT_FOUND, "dip: %s is not attached", ip_addr_format(dip, text));
+	return error_set(&call->err, ERR_NOT_FOUND, "dip: %s is not attached", IP_ADDR_TEXT(dip));
 }
 
 const struct dip_info *address_fetch(struct api_call *call, const json_t *args, uint32_t with)
@@ -49,7 +49,6 @@ static bool has_fixed_route(struct api_call *call, const char *first_host, const
 
 void address_warn_of_route(struct api_call *call, const struct dip_info *before, const char *host, json_t *result)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (before == nullptr || network_cache_match(call->client, &before->dip) != nullptr) // a member's route follows it
 		return;
 	const struct ip_addr way = dip_info_has_via(before) ? before->via : before->dip;
@@ -61,7 +60,7 @@ void address_warn_of_route(struct api_call *call, const struct dip_info *before,
 		return;
 	json_t *warnings = json_pack("[o]", json_sprintf("the network routes %s to host %s, which is gone, so no packet "
 	                                                 "reaches the VM; route that address to host %s",
-	                                                 ip_addr_format(&way, text), gone.name, host));
+	                                                 IP_ADDR_TEXT(&way), gone.name, host));
 	body_add_warnings(result, warnings);
 	json_decref(warnings);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/dip_health.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/core/state/addr_list.h"
@@ -35,26 +36,23 @@ json_t *address_json_make_move(const struct dip_move *m)
 
 static void put_port(json_t *row, const struct dip_info *dip)
 {
-	char mac[MAC_TEXT_BYTES];
 	json_object_set_new(row, "host", json_string(dip->host));
 	json_object_set_new(row, "vm", json_string(dip->vm));
 	json_object_set_new(row, "interface", json_string(dip->interface));
-	json_object_set_new(row, "mac", dip_info_has_mac(dip) ? json_string(mac_format(dip->mac, mac)) : json_null());
+	json_object_set_new(row, "mac", dip_info_has_mac(dip) ? json_string(MAC_TEXT(dip->mac)) : json_null());
 	json_object_set_new(row, "via", dip_info_has_via(dip) ? json_from_addr(&dip->via) : json_null());
 }
 
 // What the attachment has for DHCP, if anything.
 static void put_dhcp(json_t *row, const struct dip_info *dip)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const bool has_two = !ip_addr_is_unspecified(&dip->dns[1]);
 	if (!ip_addr_is_unspecified(&dip->dns[0]))
 		json_object_set_new(
 			row, "dns",
 			json_pack("[o, o*]", json_from_addr(&dip->dns[0]), has_two ? json_from_addr(&dip->dns[1]) : nullptr));
 	if (!ip_addr_is_unspecified(&dip->gateway))
-		json_object_set_new(row, "gateway",
-		                    json_sprintf("%s/%u", ip_addr_format(&dip->gateway, text), dip->subnet_bits));
+		json_object_set_new(row, "gateway", json_sprintf("%s/%u", IP_ADDR_TEXT(&dip->gateway), dip->subnet_bits));
 }
 
 json_t *address_json_make_attachment(const struct dip_info *dip)

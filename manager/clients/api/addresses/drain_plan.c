@@ -1,6 +1,7 @@
 #include "manager/clients/api/addresses/drain_plan.h"
 
 #include "common/base/sorted.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/dip_health.h"
 
 void drain_plan_begin(json_t *result)
@@ -41,12 +42,11 @@ static bool is_left_empty(const struct store *state, const struct ip_addr *vip, 
 void drain_plan_add_endpoints(json_t *result, const struct store *state, const struct vip_config *vip,
                               const struct addr_list *dips)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		if (is_left_empty(state, &vip->vip, e, dips))
 			drain_plan_add(result, &vip->vip, e->name,
 			               json_sprintf("endpoint \"%s\" of VIP %s has no other backend that can take new connections",
-			                            e->name, ip_addr_format(&vip->vip, text)));
+			                            e->name, IP_ADDR_TEXT(&vip->vip)));
 	}
 }

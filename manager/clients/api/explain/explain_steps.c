@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/machine.h"
@@ -193,10 +194,9 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 		t->vip == nullptr ? nullptr : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
 	// In these endpoints, a flagged bucket or a pin does not show that the bucket had another owner.
 	const bool may_be_elsewhere = has_mark(a, ENCAP_UNSETTLED) || (e != nullptr && e->balance == BALANCE_LOAD);
-	char dip[IP_ADDR_TEXT_BYTES];
 	if (a->n_buckets > 0)
 		say(steps, "endpoint", "%s%sbucket %u of %u belongs to %s%s", e != nullptr ? e->name : "",
-		    e != nullptr ? ": " : "", a->bucket, a->n_buckets, ip_addr_format(&a->owner, dip),
+		    e != nullptr ? ": " : "", a->bucket, a->n_buckets, IP_ADDR_TEXT(&a->owner),
 		    a->had_others && !may_be_elsewhere ? "; other backends owned it before" : "");
 	else if (a->has_endpoint)
 		say(steps, "endpoint", "%s has no backend available", e != nullptr ? e->name : "it");
@@ -208,27 +208,26 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 		say(steps, "stand-in",
 		    "this mux avoids an owner of the bucket, whose host it cannot reach or whose probe fails");
 	if (a->is_pinned)
-		say(steps, "pin", "the connection is pinned to %s%s", ip_addr_format(&a->dip, dip),
+		say(steps, "pin", "the connection is pinned to %s%s", IP_ADDR_TEXT(&a->dip),
 		    may_be_elsewhere ? "" : ", which had the bucket before");
 	else if (a->passed_pin)
 		say(steps, "pin", "the connection was pinned to a backend that can no longer answer");
 	if (a->is_whole)
-		say(steps, "whole", "%s has the whole address", ip_addr_format(&a->dip, dip));
+		say(steps, "whole", "%s has the whole address", IP_ADDR_TEXT(&a->dip));
 	if (a->is_leased && !ip_addr_is_unspecified(&a->dip))
-		say(steps, "lease", "%s has leased the port for its outbound connections", ip_addr_format(&a->dip, dip));
+		say(steps, "lease", "%s has leased the port for its outbound connections", IP_ADDR_TEXT(&a->dip));
 }
 
 static void say_shares(json_t *steps, const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
-	char dip[IP_ADDR_TEXT_BYTES];
 	say(steps, "ports", "the client's port decides which backend gets a connection; this example uses port %u",
 	    t->query.src_port);
 	for (uint32_t first = 0; first < a->n_dips; first += SHARES_PER_LINE) {
 		char line[SHARES_PER_LINE * (IP_ADDR_TEXT_BYTES + 16)] = "";
 		for (uint32_t i = first; i < a->n_dips && i < first + SHARES_PER_LINE; i++)
 			text_format(line + strlen(line), sizeof line - strlen(line), "%s%s %.1f %%", i > first ? ", " : "",
-			            ip_addr_format(&a->dips[i].dip, dip), 100.0 * a->dips[i].n_buckets / a->n_buckets);
+			            IP_ADDR_TEXT(&a->dips[i].dip), 100.0 * a->dips[i].n_buckets / a->n_buckets);
 		say(steps, "", "%s", line);
 	}
 	if (a->n_dips == EXPLAIN_DIPS_MAX)
@@ -274,7 +273,6 @@ static void say_locator(json_t *steps, const struct explain_trace *t, const stru
 static void say_mux(json_t *steps, const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
-	char from[IP_ADDR_TEXT_BYTES];
 	char to[IP_ADDR_TEXT_BYTES];
 	begin_step(steps, "mux", t->mux);
 	say(steps, "mux", "%s was asked; it is %s%s", t->mux, a->state, a->is_overloaded ? " and overloaded" : "");
@@ -288,7 +286,7 @@ static void say_mux(json_t *steps, const struct explain_trace *t)
 	say_policy(steps, t);
 	say_bucket(steps, t);
 	if (a->verdict == EXPLAIN_SENT) {
-		say(steps, "tunnel", "%s -> %s", ip_addr_format(&a->from, from), ip_addr_format(&a->to, to));
+		say(steps, "tunnel", "%s -> %s", IP_ADDR_TEXT(&a->from), ip_addr_format(&a->to, to));
 		say_locator(steps, t, a);
 		say_cache(steps, a);
 		conclude(steps, "passed", "the mux sends the packet through a tunnel to %s", to);
@@ -322,20 +320,19 @@ static void say_flow(json_t *steps, const struct explain_answer *a)
 static void say_health(json_t *steps, const struct explain_trace *t, const struct ip_addr *dip)
 {
 	char health[DIP_HEALTH_TEXT_BYTES];
-	char text[TRAFFIC_FINDING_TEXT_BYTES];
 	const struct endpoint *e = vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
 	if (e == nullptr)
 		return;
 	const struct dip_health h = dip_health_of_endpoint(t->state, &t->vip->vip, e, dip);
 	if (h.unhealthy != nullptr || h.gone != nullptr) {
-		say(steps, "health", "%s: %s", ip_addr_format(dip, text), dip_health_format(&h, false, health));
+		say(steps, "health", "%s: %s", IP_ADDR_TEXT(dip), dip_health_format(&h, false, health));
 		warn_of_last(steps);
 	}
 	for (uint32_t i = 0; i < t->failing.n; i++) {
 		const struct traffic_finding *f = &t->failing.items[i];
 		if (traffic_finding_is_fault(f) && f->key.protocol == e->protocol && f->key.port == e->port &&
 		    (ip_addr_equal(&f->key.dip, dip) || f->n_failing_dips == f->n_dips)) {
-			say(steps, "clients", "%s", traffic_finding_format(f, text));
+			say(steps, "clients", "%s", TRAFFIC_FINDING_TEXT(f));
 			warn_of_last(steps);
 		}
 	}
@@ -405,10 +402,9 @@ static bool is_balanced_by_load(const struct explain_trace *t)
 static void say_owners(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
 {
 	char text[EXPLAIN_DIPS_MAX * 4] = "";
-	char dip[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 1; i < a->n_dips && i < 6; i++)
 		text_format(text + strlen(text), sizeof text - strlen(text), "%s%s", i > 1 ? ", " : "",
-		            ip_addr_format(&a->dips[i].dip, dip));
+		            IP_ADDR_TEXT(&a->dips[i].dip));
 	if (text[0] != '\0' && is_balanced_by_load(t))
 		say(steps, "owners", "the bucket's candidate and earlier owners: %s", text);
 	else if (text[0] != '\0')
@@ -546,30 +542,28 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 
 static void say_onward(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	if (a->verdict == EXPLAIN_DELIVERED) {
 		begin_step(steps, "vm", nullptr);
 		say(steps, "way", "to another backend on the same host");
 		conclude(steps, "delivered", "the packet arrives at a DIP on the same host");
 	} else {
 		begin_step(steps, "router", nullptr);
-		conclude(steps, "passed", "the network routes the packet to %s", ip_addr_format(&t->query.dst, addr));
+		conclude(steps, "passed", "the network routes the packet to %s", IP_ADDR_TEXT(&t->query.dst));
 	}
 	if (!is_translated(t, a))
 		say_own_call(steps, t);
 	if (!t->has_mux && t->err.code == 0)
 		say(steps, "back", "replies reach %s without passing a mux",
-		    ip_addr_format(is_translated(t, a) ? &a->vip : &t->query.src, addr));
+		    IP_ADDR_TEXT(is_translated(t, a) ? &a->vip : &t->query.src));
 }
 
 static void say_reply(json_t *steps, const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
-	char dip[IP_ADDR_TEXT_BYTES];
 	begin_step(steps, "mux", t->mux);
 	json_object_set_new(last_of(steps), "reply", json_true());
 	if (a->verdict == EXPLAIN_SENT)
-		say(steps, "back", "every mux sends replies to %s", ip_addr_format(&a->dip, dip));
+		say(steps, "back", "every mux sends replies to %s", IP_ADDR_TEXT(&a->dip));
 	else
 		say(steps, "back", "replies are dropped by %s: %s (drop_%s)", t->mux, explain_reason_text(a->reason),
 		    a->reason);
@@ -599,12 +593,11 @@ static void say_receiver(json_t *steps, const struct explain_trace *t, const str
 // If the next hop is on the sender's host, one answer covers both.
 static void say_routed(json_t *steps, const struct explain_trace *t, const struct ip_addr *next_hop)
 {
-	char prefix[IP_PREFIX_TEXT_BYTES];
 	char via[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(next_hop, via);
 	begin_step(steps, "host", t->hops[0].host);
 	if (t->route.is_set)
-		say(steps, "route", "%s via %s", ip_prefix_format(&t->route.prefix, prefix), via);
+		say(steps, "route", "%s via %s", IP_PREFIX_TEXT(&t->route.prefix), via);
 	say(steps, "tunnel", "the packet goes unchanged to %s", via);
 	say_locator(steps, t, &t->hops[0].answer);
 	conclude(steps, "passed", "the agent sends the packet through a tunnel to %s", via);

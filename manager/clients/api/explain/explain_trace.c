@@ -4,6 +4,7 @@
 
 #include "common/model/limits.h"
 #include "common/model/node_state.h"
+#include "common/model/value_text.h"
 #include "common/packet/headers.h"
 #include "manager/clients/rpc/network_cache.h"
 
@@ -78,7 +79,6 @@ static int ask_host(struct client *c, struct explain_trace *t, const char *host,
 // A packet in a tunnel: from a mux, from an agent that knows who may have the connection, or along a route.
 static void follow_tunnel(struct client *c, struct explain_trace *t, const struct explain_answer *first)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t n_asked = 0;
 	for (const struct explain_answer *last = first; last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP;
 	     last = explain_trace_end(t)) {
@@ -88,7 +88,7 @@ static void follow_tunnel(struct client *c, struct explain_trace *t, const struc
 		if (dip == nullptr) {
 			t->is_unattached = true;
 			error_set(&t->err, ERR_NOT_FOUND, "%s is not attached to any host, so packets to it are lost",
-			          ip_addr_format(&last->to, text));
+			          IP_ADDR_TEXT(&last->to));
 			return;
 		}
 		const struct explain_query query = { .inner = last->outer };

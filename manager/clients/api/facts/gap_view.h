@@ -17,6 +17,8 @@ struct announce_gaps gap_view_predict(const struct node_status *mux, const struc
 // Describes the cause of the worst gap, and its repair. Returns buf or a constant string.
 const char *gap_view_explain(const struct node_list *nodes, const struct store *site, const struct ip_addr *vip,
                              struct announce_gaps gaps, char buf[GAP_VIEW_TEXT_BYTES]);
+#define GAP_VIEW_EXPLAIN_TEXT(nodes, site, vip, gaps) \
+	gap_view_explain(nodes, site, vip, gaps, (char[GAP_VIEW_TEXT_BYTES]){})
 
 // Returns only the repair of gap_view_explain, or NULL if the choice between the segment and BGP is open. It may
 // use buf.

@@ -1,5 +1,6 @@
 #include "manager/clients/api/facts/host_reach.h"
 
+#include "common/io/os/utc_text.h"
 #include "manager/clients/rpc/client.h"
 #include "manager/clients/documents/json_values.h"
 #include "common/io/os/utc.h"
@@ -40,12 +41,11 @@ const char *host_reach_format(const struct store *state, const struct node_statu
 	const struct store_mark *gone = find_gone(state, host);
 	const struct path_sum *paths = &host->reach;
 	uint32_t n_muxes = paths->n_reaching + paths->n_failing;
-	char time[UTC_TEXT_BYTES];
 	char muxes[96] = "no mux has reported on it";
 	char large[96] = "";
 	if (gone != nullptr && gone->info.family != 0) {
 		text_format(buf, HOST_REACH_TEXT_BYTES, "no mux reaches it over IPv%u since %s%s", gone->info.family,
-		            utc_format(gone->info.since_ms, time),
+		            UTC_TEXT(gone->info.since_ms),
 		            gone->info.silence >= HOST_DEAD ? "; connections over it are given up" : "");
 		return buf;
 	}
@@ -62,7 +62,7 @@ const char *host_reach_format(const struct store *state, const struct node_statu
 	if (paths->n_small_only > 0)
 		text_format(large, sizeof large, "; %u of them lose large packets on the way", paths->n_small_only);
 	text_format(buf, HOST_REACH_TEXT_BYTES, "%s%s%s%s%s%s", gone != nullptr ? "gone since " : "",
-	            gone != nullptr ? utc_format(gone->info.since_ms, time) : "", gone != nullptr ? ": " : "", muxes, large,
+	            gone != nullptr ? UTC_TEXT(gone->info.since_ms) : "", gone != nullptr ? ": " : "", muxes, large,
 	            gone != nullptr && gone->info.silence >= HOST_DEAD ? "; its connections are given up" : "");
 	return buf;
 }

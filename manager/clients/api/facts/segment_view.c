@@ -1,5 +1,6 @@
 #include "manager/clients/api/facts/segment_view.h"
 
+#include "common/model/value_text.h"
 #include "manager/clients/rpc/client.h"
 #include "manager/clients/documents/json_values.h"
 
@@ -25,7 +26,6 @@ json_t *segment_view_holders(const struct node_list *muxes)
 const char *segment_view_format(const struct node_list *muxes, const struct ip_addr *vip, char *buf)
 {
 	char names[HOLDERS_SHOWN * (NAME_BYTES + 2)] = "";
-	char addr[IP_ADDR_TEXT_BYTES];
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < muxes->n; i++) {
 		const size_t used = strlen(names);
@@ -34,7 +34,7 @@ const char *segment_view_format(const struct node_list *muxes, const struct ip_a
 	}
 	text_format(buf, SEGMENT_VIEW_TEXT_BYTES, "%s%s answer%s %s for %s", n > 0 ? names : "no connected mux",
 	            n > HOLDERS_SHOWN ? " and others" : "", n > 1 ? "" : "s", ip_addr_is_v4(vip) ? "ARP" : "ND",
-	            ip_addr_format(vip, addr));
+	            IP_ADDR_TEXT(vip));
 	return buf;
 }
 

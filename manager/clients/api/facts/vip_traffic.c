@@ -146,16 +146,13 @@ static json_t *make_others(struct row_list *rows, enum traffic_source kind)
 
 json_t *vip_traffic_make_findings(const struct traffic_findings *list, bool wants_faults)
 {
-	char object[NAME_BYTES];
-	char text[TRAFFIC_FINDING_TEXT_BYTES];
 	json_t *items = json_array();
 	for (uint32_t i = 0; i < list->n; i++) {
 		const struct traffic_finding *f = &list->items[i];
 		if (traffic_finding_is_fault(f) == wants_faults)
-			json_array_append_new(items,
-			                      json_pack("{s:s, s:s, s:s, s:o}", "what", traffic_finding_name(f), "object",
-			                                traffic_finding_format_object(f, object), "text",
-			                                traffic_finding_format(f, text), "since", json_from_time(f->since_ms)));
+			json_array_append_new(items, json_pack("{s:s, s:s, s:s, s:o}", "what", traffic_finding_name(f), "object",
+			                                       TRAFFIC_FINDING_OBJECT_TEXT(f), "text", TRAFFIC_FINDING_TEXT(f),
+			                                       "since", json_from_time(f->since_ms)));
 	}
 	return items;
 }

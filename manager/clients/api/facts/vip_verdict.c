@@ -2,6 +2,7 @@
 
 #include "common/base/sorted.h"
 #include "common/model/node_state.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/gap_view.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "manager/clients/api/facts/route_view.h"
@@ -180,16 +181,14 @@ static void explain_dips(const struct vip_verdict *v, char buf[VIP_VERDICT_TEXT_
 		[UNREACHED_FAMILY] = "for whose address family the mux or that host has no address",
 	};
 	const struct unreached_vip *u = v->unreached;
-	char dip[IP_ADDR_TEXT_BYTES];
 	text_format(buf, VIP_VERDICT_TEXT_BYTES, "packets from mux %s do not reach %u of %u backends: %s%s on host %s, %s",
 	            v->mux->name, u->n_unreached, u->n_dips, u->n_unreached > 1 ? "the first is " : "",
-	            ip_addr_format(&u->dip, dip), u->host, causes[u->cause]);
+	            IP_ADDR_TEXT(&u->dip), u->host, causes[u->cause]);
 }
 
 const char *vip_verdict_explain(const struct vip_facts *facts, const struct vip_verdict *v,
                                 char buf[VIP_VERDICT_TEXT_BYTES])
 {
-	char why[GAP_VIEW_TEXT_BYTES];
 	if (v->traffic != nullptr)
 		(void)traffic_finding_format(v->traffic, buf);
 	else if (v->unreached != nullptr)
@@ -197,7 +196,7 @@ const char *vip_verdict_explain(const struct vip_facts *facts, const struct vip_
 	else if (v->cause == &fault_rows[FAULT_VIP_UNANNOUNCED])
 		text_format(
 			buf, VIP_VERDICT_TEXT_BYTES, "no mux announces it: %s",
-			gap_view_explain(facts->nodes, facts->troubled, &v->vip, gap_view_reported(facts->nodes, &v->vip), why));
+			GAP_VIEW_EXPLAIN_TEXT(facts->nodes, facts->troubled, &v->vip, gap_view_reported(facts->nodes, &v->vip)));
 	else if (v->cause == &fault_rows[FAULT_VIP_UNDELIVERED])
 		text_copy(buf, VIP_VERDICT_TEXT_BYTES, ROUTE_VIEW_UNDELIVERED);
 	else

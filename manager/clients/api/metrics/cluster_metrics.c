@@ -1,4 +1,5 @@
 #include "common/model/limits.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/metrics/cluster_metrics.h"
 
@@ -276,7 +277,6 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 // Adds the causes of ananta_vip_failing that the muxes report. They concern all endpoints of a VIP alike.
 static int add_verdicts(struct api_call *call, const struct store *troubled, struct metrics *m)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	struct node_list muxes = {};
 	if (vip_arrivals_ask_all(call->client, &muxes, &call->err) != 0)
 		return call->err.code;
@@ -285,7 +285,7 @@ static int add_verdicts(struct api_call *call, const struct store *troubled, str
 		const struct vip_config *vip = store_vip(&call->state, i);
 		const struct vip_verdict v = vip_verdict_of(&facts, vip);
 		if (vip_verdict_is_by_muxes(&v))
-			add_of(m, METRIC_VIP_FAILING, ip_addr_format(&vip->vip, addr), v.cause->word, MAX(vip->n_endpoints, 1));
+			add_of(m, METRIC_VIP_FAILING, IP_ADDR_TEXT(&vip->vip), v.cause->word, MAX(vip->n_endpoints, 1));
 	}
 	node_list_fini(&muxes);
 	return 0;

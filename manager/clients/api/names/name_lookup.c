@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/names/vip_lookup.h"
 #include "manager/clients/api/names/vm_lookup.h"
 #include "manager/clients/rpc/network_cache.h"
@@ -136,7 +138,6 @@ static bool find_only_member(const struct store *state, const char *text, struct
 static int find_dip_of_interface(struct api_call *call, const char *text, const struct ip_addr *dip,
                                  struct ip_addr *ret_dip)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	const struct vm_scope in = { .state = &call->state };
 	if (typed_addr_parse(text, ret_dip, nullptr) == 0) {
 		if (api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, ret_dip, WITH_NETWORK)) != 0)
@@ -152,8 +153,7 @@ static int find_dip_of_interface(struct api_call *call, const char *text, const 
 		return find_only_member(&call->state, text, ret_dip) ? 0 : find_vm(call, in, text, ret_dip);
 	const struct dip_info *given = store_lookup_address(&call->state, dip);
 	if (given == nullptr || !vm_lookup_matches(in, text, given))
-		return error_set(&call->err, ERR_NOT_FOUND, "vm: %s is not an address of \"%s\"", ip_addr_format(dip, addr),
-		                 text);
+		return error_set(&call->err, ERR_NOT_FOUND, "vm: %s is not an address of \"%s\"", IP_ADDR_TEXT(dip), text);
 	*ret_dip = *dip;
 	return 0;
 }
@@ -161,9 +161,7 @@ static int find_dip_of_interface(struct api_call *call, const char *text, const 
 static int find_interface(struct api_call *call, const char *text, const struct ip_addr *dip,
                           struct named_object *found)
 {
-	const int code = find_dip_of_interface(call, text, dip, &found->addr);
-	if (code != 0)
-		return code;
+	TRY(find_dip_of_interface(call, text, dip, &found->addr));
 	memcpy(found->name.name, store_lookup_address(&call->state, &found->addr)->vm, NAME_BYTES);
 	const struct network *network = vm_lookup_network(&call->state, &found->addr);
 	if (network != nullptr) {

@@ -4,6 +4,7 @@
 
 #include "common/model/qualified_name.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 #include "manager/clients/documents/config_fetch.h"
 #include "manager/clients/documents/vip_network.h"
 
@@ -36,14 +37,13 @@ struct matches {
 
 static void consider(struct matches *m, const char *tenant, const char *name, const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const size_t used = strlen(m->shown);
 	if (strcmp(name, m->wanted->name) != 0 || (m->wanted->tenant[0] != '\0' && strcmp(tenant, m->wanted->tenant) != 0))
 		return;
 	m->wanted->addr = *addr;
 	if (m->n++ < MATCHES_SHOWN)
 		text_format(m->shown + used, sizeof m->shown - used, "%s%s of tenant %s", used > 0 ? ", " : "",
-		            ip_addr_format(addr, text), tenant);
+		            IP_ADDR_TEXT(addr), tenant);
 }
 
 // Thousands of tenants may use the same name.

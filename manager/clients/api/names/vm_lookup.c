@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/value_text.h"
 #include "manager/clients/documents/vip_network.h"
 
 #define ADDRESSES_SHOWN 3
@@ -115,13 +116,12 @@ uint32_t vm_lookup_count(struct vm_scope in, const char *text, struct ip_addr *r
 // "10.1.1.11 of tenant shop, 10.1.1.12". Returns buf.
 static const char *list_candidates(const struct store *state, const struct candidates *c, char buf[ERROR_TEXT_BYTES])
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	buf[0] = '\0';
 	for (uint32_t i = 0; i < c->n && i < ADDRESSES_SHOWN; i++) {
 		const char *owner = store_owner(state, &c->first[i]->dip);
 		const size_t used = strlen(buf);
-		text_format(buf + used, ERROR_TEXT_BYTES - used, "%s%s%s%s", i > 0 ? ", " : "",
-		            ip_addr_format(&c->first[i]->dip, addr), owner[0] != '\0' ? " of tenant " : "", owner);
+		text_format(buf + used, ERROR_TEXT_BYTES - used, "%s%s%s%s", i > 0 ? ", " : "", IP_ADDR_TEXT(&c->first[i]->dip),
+		            owner[0] != '\0' ? " of tenant " : "", owner);
 	}
 	return buf;
 }
@@ -163,10 +163,9 @@ int vm_lookup(struct vm_scope in, const char *text, struct ip_addr *ret_dip, str
 
 int vm_lookup_check_address(const struct store *state, const struct ip_addr *dip, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (store_lookup_address(state, dip) != nullptr)
 		return 0;
-	return error_set(err, ERR_NOT_FOUND, "no backend has the address %s; " HOW_TO_ADD, ip_addr_format(dip, text));
+	return error_set(err, ERR_NOT_FOUND, "no backend has the address %s; " HOW_TO_ADD, IP_ADDR_TEXT(dip));
 }
 
 void vm_lookup_in_network_of(const struct store *state, const struct ip_addr *vip, struct ip_addr *backend)

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/networks/network_map.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/api/plan/dry_run.h"
@@ -122,7 +123,6 @@ int networks_list(struct api_call *call, json_t *args, json_t **ret_result)
 
 static json_t *list_members(const struct store *state, const struct network *n)
 {
-	char mac[MAC_TEXT_BYTES];
 	struct ip_addr address;
 	json_t *members = json_array();
 	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
@@ -131,8 +131,8 @@ static json_t *list_members(const struct store *state, const struct network *n)
 		if (network_to_address(n, &dip->dip, &address))
 			json_array_append_new(members, json_pack("{s:o, s:s, s:s, s:s?, s:s}", "address", json_from_addr(&address),
 			                                         "vm", dip->vm, "host", dip->host, "mac",
-			                                         dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : nullptr,
-			                                         "state", dip_info_is_shared(dip) ? "shared" : own_state));
+			                                         dip_info_has_mac(dip) ? MAC_TEXT(dip->mac) : nullptr, "state",
+			                                         dip_info_is_shared(dip) ? "shared" : own_state));
 	}
 	return members;
 }
@@ -154,10 +154,9 @@ static json_t *list_vips(const struct store *state, const struct network *n)
 
 static json_t *list_blocks(const struct network *n)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	json_t *blocks = json_array();
 	for (uint32_t i = 0; i < n->n_blocks; i++)
-		json_array_append_new(blocks, json_string(ip_prefix_format(&n->blocks[i], text)));
+		json_array_append_new(blocks, json_string(IP_PREFIX_TEXT(&n->blocks[i])));
 	return blocks;
 }
 

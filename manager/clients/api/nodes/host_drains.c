@@ -3,6 +3,7 @@
 
 #include "common/model/objects/machine.h"
 #include "common/model/stored_causes.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/addresses/address_fetch.h"
 #include "manager/clients/api/addresses/drain_plan.h"
 #include "manager/clients/api/nodes/nodes.h"
@@ -105,7 +106,6 @@ static bool can_be_drained(const struct store *state, const struct ip_addr *dip)
 // It also drains the DIPs in call->state, in the order and by the rule of the managers.
 static int add_plan(struct api_call *call, const char *host, const struct addr_list *dips, json_t *result)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct store *state = &call->state;
 	drain_plan_begin(result);
 	for (uint32_t i = 0; i < state->vips.n; i++) {
@@ -114,7 +114,7 @@ static int add_plan(struct api_call *call, const char *host, const struct addr_l
 		drain_plan_add_endpoints(result, state, vip, dips);
 		if (vm != nullptr && strcmp(vm->host, host) == 0)
 			drain_plan_add(result, &vip->vip, nullptr,
-			               json_sprintf("VIP %s belongs to VM %s alone", ip_addr_format(&vip->vip, text), vm->vm));
+			               json_sprintf("VIP %s belongs to VM %s alone", IP_ADDR_TEXT(&vip->vip), vm->vm));
 	}
 	for (uint32_t i = 0; i < dips->n; i++) {
 		struct change put = { .key = object_key_of_addr(OBJECT_DRAIN, &dips->items[i]) };

@@ -1,6 +1,8 @@
 // Drains a mux: it asks routers to send its traffic elsewhere, serves on, and withdraws when no packet for a VIP comes any more.
 #include <string.h>
 
+#include "common/base/scope.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/announced.h"
@@ -89,7 +91,6 @@ static bool replaces(const struct announce_status *other, const struct announce_
 
 static int add_stranded_vips(struct api_call *call, const struct node_status *mux, json_t *result)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	int code = api_query_more(call, query_all(OBJECT_VIP, 0));
 	if (code == 0)
 		code = api_query_more(call, query_all(OBJECT_POOL, 0));
@@ -97,9 +98,8 @@ static int add_stranded_vips(struct api_call *call, const struct node_status *mu
 		const struct vip_config *vip = store_vip(&call->state, i);
 		if (!vip->vm.is_direct && mux_verdict_has_means(mux_verdict_of(mux, &call->state, vip)) &&
 		    !has_successor(call, mux->name, vip))
-			drain_plan_add(
-				result, &vip->vip, nullptr,
-				json_sprintf("no other mux in service can announce VIP %s", ip_addr_format(&vip->vip, text)));
+			drain_plan_add(result, &vip->vip, nullptr,
+			               json_sprintf("no other mux in service can announce VIP %s", IP_ADDR_TEXT(&vip->vip)));
 	}
 	return code;
 }
@@ -160,9 +160,7 @@ static void warn_of_stranded_vips(struct api_call *call, const char *name, json_
 
 int nodes_drain_mux(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const int code = submit(call, args, false, ret_result);
-	if (code != 0)
-		return code;
+	TRY(submit(call, args, false, ret_result));
 	if (json_get_flag(args, "dry_run"))
 		return add_plan(call, json_get_text(args, "name"), *ret_result);
 	warn_of_stranded_vips(call, json_get_text(args, "name"), *ret_result);

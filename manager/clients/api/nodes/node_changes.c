@@ -3,6 +3,7 @@
 
 #include "common/model/objects/covered.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 #include "manager/audit/object_json.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/nodes.h"
@@ -101,11 +102,10 @@ static int add_vm_prefix(struct node_info *host, struct grant *g, const struct i
 
 static int remove_vm_prefix(struct node_info *host, struct grant *g, const struct ip_prefix *prefix, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	if (!remove_prefix(host->added_prefixes, &host->n_added_prefixes, prefix))
 		return error_set(err, ERR_NOT_FOUND,
 		                 "%s was not added to host \"%s\"; `anantactl host show` lists those that were",
-		                 ip_prefix_format(prefix, text), host->name);
+		                 IP_PREFIX_TEXT(prefix), host->name);
 	(void)remove_prefix(g->dips, &g->n_dips, prefix);
 	return 0;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/objects/spreading.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/facts/host_reach.h"
 #include "manager/clients/api/facts/kernel_share.h"
@@ -27,13 +28,12 @@ static json_t *make_sum(const struct node_status *node, const char *name)
 
 static json_t *make_counters(const struct node_status *node, enum node_counters which)
 {
-	char text[COUNTER_TEXT_BYTES];
 	json_t *object = json_object();
 	for (uint32_t i = 0; i < node->n_counters; i++) {
 		const struct counter *c = &node->counters[i];
 		const char *label = counter_label_name(c);
 		if (which == NODE_COUNTERS_ALL || label == nullptr || strcmp(label, "vip") != 0)
-			json_object_set_new(object, counter_format(c, text), json_integer((json_int_t)c->value));
+			json_object_set_new(object, COUNTER_TEXT(c), json_integer((json_int_t)c->value));
 	}
 	return object;
 }
@@ -122,10 +122,9 @@ static json_t *make_uplinks(const struct node_status *node)
 
 static json_t *make_encap_sources_json(const struct node_info *mux)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	json_t *list = json_array();
 	for (uint32_t i = 0; mux != nullptr && i < mux->n_encap_sources; i++)
-		json_array_append_new(list, json_string(ip_prefix_format(&mux->encap_sources[i], text)));
+		json_array_append_new(list, json_string(IP_PREFIX_TEXT(&mux->encap_sources[i])));
 	return list;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/sorted.h"
+#include "common/model/value_text.h"
 #include "common/packet/headers.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/clients/documents/json_values.h"
@@ -30,8 +31,6 @@ static bool has(const struct addr_list *set, const struct ip_addr *addr)
 static json_t *make_text(const struct vip_config *vip, const struct endpoint *e, const struct endpoint_dip *first,
                          size_t n_dips, bool names_vip_port)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
-	char dip[IP_ADDR_TEXT_BYTES];
 	char service[TRAFFIC_TEXT_BYTES] = "its protocols";
 	char more[32] = "";
 	char hint[96] = "";
@@ -46,8 +45,7 @@ static json_t *make_text(const struct vip_config *vip, const struct endpoint *e,
 		text_format(hint, sizeof hint, "; a rule names the VIP's port %u, but must name the backend's port %u", e->port,
 		            first->port);
 	return json_sprintf("%s: endpoint %s: no security group rule admits %s on backend %s%s, so its clients time out%s",
-	                    ip_addr_format(&vip->vip, addr), e->name, service, ip_addr_format(&first->dip, dip), more,
-	                    hint);
+	                    IP_ADDR_TEXT(&vip->vip), e->name, service, IP_ADDR_TEXT(&first->dip), more, hint);
 }
 
 static void evaluate_endpoint(const struct review *r, const struct vip_config *vip, const struct endpoint *e,

@@ -44,7 +44,6 @@ static int read_tenants(const json_t *args, struct grant *g, struct error *err)
 
 static int read_verbs(const json_t *args, struct grant *g, struct error *err)
 {
-	char words[FIELD_WORDS_BYTES];
 	const json_t *list = json_given(args, "verbs");
 	if (list == nullptr)
 		return 0;
@@ -55,8 +54,7 @@ static int read_verbs(const json_t *args, struct grant *g, struct error *err)
 		const char *text = json_string_value(json_array_get(list, i));
 		const struct field_word *verb = field_word_parse(grant_verbs, text);
 		if (verb == nullptr)
-			return error_set(err, ERR_INVALID, "verbs: must be %s, got \"%.80s\"",
-			                 field_words_format(grant_verbs, words), text);
+			return error_set(err, ERR_INVALID, "verbs: must be %s, got \"%.80s\"", FIELD_WORDS_TEXT(grant_verbs), text);
 		g->verbs |= (uint32_t)verb->value;
 	}
 	return 0;

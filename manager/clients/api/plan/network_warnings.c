@@ -1,6 +1,7 @@
 #include "manager/clients/api/plan/network_warnings.h"
 
 #include "common/model/objects/covered.h"
+#include "common/model/value_text.h"
 #include "manager/clients/documents/network_json.h"
 
 static const struct network_route *find_default_route(const struct network *n, bool is_v4)
@@ -28,10 +29,9 @@ static bool has_bypass(const struct network *n, const struct network_route *rout
 
 static json_t *describe_bypass(const char *field, const char *members, const struct network_route *route)
 {
-	char via[IP_ADDR_TEXT_BYTES];
 	const bool is_v4 = ip_addr_is_v4(&route->via);
 	return json_sprintf("%s: %s go around the default route through %s. To send all members there, route %s instead",
-	                    field, members, ip_addr_format(&route->via, via),
+	                    field, members, IP_ADDR_TEXT(&route->via),
 	                    is_v4 ? "0.0.0.0/1 and 128.0.0.0/1" : "::/1 and 8000::/1");
 }
 
@@ -55,7 +55,6 @@ void network_warn_of_public_vip(const struct network *n, const struct vip_config
 static void warn_of_ways_out(struct client *c, const struct network *n, const struct network_route *route,
                              json_t *warnings)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	char members[64 + IP_ADDR_TEXT_BYTES];
 	struct store state = {};
 	struct error err = {};
@@ -66,7 +65,7 @@ static void warn_of_ways_out(struct client *c, const struct network *n, const st
 	const struct network *stored = store_lookup_network(&state, &n->id);
 	for (uint32_t i = 0; stored != nullptr && i < state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&state, i);
-		text_format(members, sizeof members, "members that leave by VIP %s", ip_addr_format(&vip->vip, text));
+		text_format(members, sizeof members, "members that leave by VIP %s", IP_ADDR_TEXT(&vip->vip));
 		if (ip_addr_is_same_family(&vip->vip, &route->via) && has_bypass(stored, route, vip))
 			json_array_append_new(warnings, describe_bypass("routes", members, route));
 	}

@@ -17,7 +17,6 @@
 // An omitted list of peers or muxes means all of them, so its loss announces the pool more widely.
 static void warn_of_lost_fields(const json_t *changes, json_t *warnings)
 {
-	char text[DOCUMENT_CHANGE_BYTES];
 	for (size_t i = 0; i < json_array_size(changes); i++) {
 		const json_t *change = json_array_get(changes, i);
 		const char *path = json_get_text(change, "field");
@@ -30,7 +29,7 @@ static void warn_of_lost_fields(const json_t *changes, json_t *warnings)
 			effect = ", so every peer learns it";
 		else if (dot != nullptr && strcmp(dot, ".muxes") == 0)
 			effect = ", so every mux announces it";
-		const char *lost = document_format_change(change, text) + strlen("- ");
+		const char *lost = DOCUMENT_CHANGE_TEXT(change) + strlen("- ");
 		json_array_append_new(warnings, json_sprintf("the pool loses %s%s", lost, effect));
 	}
 }
@@ -107,7 +106,6 @@ static bool is_reached(const struct node_list *muxes, const struct store *side, 
 static void list_cut_off(const struct store *site, const struct node_list *muxes, const struct store sides[2],
                          json_t *list)
 {
-	char text[GAP_VIEW_TEXT_BYTES];
 	struct announce_gaps gaps;
 	for (uint32_t i = 0; i < site->vips.n; i++) {
 		const struct vip_config *vip = store_vip(site, i);
@@ -118,7 +116,7 @@ static void list_cut_off(const struct store *site, const struct node_list *muxes
 			continue;
 		json_array_append_new(list, json_pack("{s:o, s:s, s:s*, s:s}", "vip", json_from_addr(&vip->vip), "tenant",
 		                                      vip->tenant, "name", vip->name[0] != '\0' ? vip->name : nullptr, "cause",
-		                                      gap_view_explain(muxes, &sides[1], &vip->vip, gaps, text)));
+		                                      GAP_VIEW_EXPLAIN_TEXT(muxes, &sides[1], &vip->vip, gaps)));
 	}
 }
 

@@ -3,6 +3,7 @@
 #include "common/model/objects/announced.h"
 #include "common/model/routes/overlap.h"
 #include "common/model/routes/takeover.h"
+#include "common/model/value_text.h"
 #include "manager/clients/rpc/client.h"
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/api/facts/defaults.h"
@@ -58,7 +59,6 @@ static void ask_muxes(struct review *r)
 // Sessions come and go, so only missing means count. A mux that does not answer may have BGP.
 static void warn_of_gaps(const struct review *r, const struct vip_config *vip, json_t *sentences)
 {
-	char text[GAP_VIEW_TEXT_BYTES];
 	struct announce_gaps gaps = ANNOUNCE_GAPS_OF_NO_MUX;
 	const char *off_link = nullptr;
 	uint32_t n_known = 0;
@@ -74,7 +74,7 @@ static void warn_of_gaps(const struct review *r, const struct vip_config *vip, j
 	}
 	if (n_known == 0)
 		return;
-	const char *why = gap_view_explain(&r->muxes, &r->after, &vip->vip, gaps, text);
+	const char *why = GAP_VIEW_EXPLAIN_TEXT(&r->muxes, &r->after, &vip->vip, gaps);
 	if (announce_gaps_level(gaps) == LEVEL_NO_MEANS)
 		json_array_append_new(sentences, json_sprintf("nobody announces it: %s", why));
 	else if (announce_gap_row(announce_gaps_worst(gaps))->level == LEVEL_NO_MEANS)
@@ -253,7 +253,6 @@ static void fetch_pools(struct review *r, const struct change_list *changes)
 static json_t *find_problems(struct client *c, const struct store *before, const struct change_list *changes,
                              bool is_thorough)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	json_t *problems = json_object();
 	struct review r = { .client = c, .before = before };
 	fetch_pools(&r, changes);
@@ -264,8 +263,7 @@ static json_t *find_problems(struct client *c, const struct store *before, const
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *change = &changes->items[i];
 		if (is_for_muxes(change))
-			json_object_set_new(problems, ip_addr_format(&change->vip->vip, addr),
-			                    review_vip(&r, change->vip, is_thorough));
+			json_object_set_new(problems, IP_ADDR_TEXT(&change->vip->vip), review_vip(&r, change->vip, is_thorough));
 	}
 	node_list_fini(&r.muxes);
 	store_fini(&r.after);

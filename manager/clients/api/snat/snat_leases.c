@@ -4,6 +4,7 @@
 
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/api/names/vip_find.h"
@@ -253,7 +254,6 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 // The leases are looked up first, so that the caller learns what has gone.
 int snat_leases_revoke(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	char text[IP_ENDPOINT_TEXT_BYTES];
 	struct lease_filter f = {};
 	const bool has_dip = json_given(args, "dip") != nullptr;
 	if ((json_given(args, "vip") != nullptr) == has_dip || (json_given(args, "port") != nullptr) == has_dip)
@@ -270,7 +270,7 @@ int snat_leases_revoke(struct api_call *call, json_t *args, json_t **ret_result)
 		return error_set(&call->err, ERR_NOT_FOUND, "snat: %s holds no lease", json_get_text(args, "dip"));
 	if (call->leases.leases.n == 0)
 		return error_set(&call->err, ERR_NOT_FOUND, "snat: %s is not leased",
-		                 ip_endpoint_format(&f.which.vip, f.which.port, text));
+		                 IP_ENDPOINT_TEXT(&f.which.vip, f.which.port));
 	struct snat_op op = { .kind = SNAT_REVOKE, .vip = f.which.vip, .first_port = f.which.port, .dip = f.which.dip };
 	struct submission s = { .ops = { .n = 1, .capacity = 1, .items = &op } };
 	if (api_submit(call, args, &s) != 0)

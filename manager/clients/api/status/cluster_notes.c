@@ -7,6 +7,7 @@
 #include "common/model/objects/spreading.h"
 #include "common/model/stored_causes.h"
 #include "common/model/schema.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
 #include "manager/clients/api/facts/route_view.h"
@@ -99,7 +100,6 @@ static const char *find_server_without_manager(const struct status_facts *facts,
 static void note_covered_black_holes(const struct status_facts *facts, json_t *notes)
 {
 	char cover[ROUTE_VIEW_TEXT_BYTES];
-	char addr[IP_ADDR_TEXT_BYTES];
 	const size_t end = json_array_size(notes) + COVERED_VIPS_NOTED;
 	for (uint32_t i = 0; i < facts->state->vips.n && json_array_size(notes) < end; i++) {
 		const struct vip_config *vip = store_vip(facts->state, i);
@@ -108,7 +108,7 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 		if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == nullptr)
 			continue;
 		add_named_note(notes, CLUSTER_NOTE_WITHDRAWAL_COVERED,
-		               json_sprintf("vip %s is withdrawn, but %s", ip_addr_format(&vip->vip, addr), cover));
+		               json_sprintf("vip %s is withdrawn, but %s", IP_ADDR_TEXT(&vip->vip), cover));
 	}
 }
 

@@ -2,6 +2,7 @@
 // segment that do not hear each other.
 #include "common/model/node_state.h"
 #include "common/model/objects/announce_gap.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/status/evaluate.h"
 
 // Returns true if a mux that does not answer may be the only one with BGP. Its own finding says enough then.
@@ -47,7 +48,6 @@ static int add_verdict(const struct vip_facts *facts, const struct vip_verdict *
 static int evaluate_route(const struct vip_facts *facts, const struct ip_addr *vip, struct ip_addr *ret_last,
                           struct findings *f)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	char more[96] = "";
 	const struct vip_verdict v = vip_verdict_of_route(facts, vip);
 	if (v.cause == nullptr || v.cause == &fault_rows[FAULT_NO_MUX])
@@ -57,7 +57,7 @@ static int evaluate_route(const struct vip_facts *facts, const struct ip_addr *v
 		return 0;
 	*ret_last = run.last;
 	if (ip_addr_compare(&run.last, vip) > 0)
-		text_format(more, sizeof more, " (likewise the VIPs up to %s)", ip_addr_format(&run.last, addr));
+		text_format(more, sizeof more, " (likewise the VIPs up to %s)", IP_ADDR_TEXT(&run.last));
 	return findings_blame(f, "all muxes", add_verdict(facts, &v, more, f));
 }
 
@@ -84,7 +84,6 @@ static const struct node_status *find_mux_at(const struct node_list *nodes, cons
 // Only a mux that is seeking others is expected to be heard.
 static int evaluate_unheard(const struct node_list *nodes, const struct node_status *mux, struct findings *f)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	char object[80];
 	char command[96];
 	for (uint32_t i = 0; i < mux->announce.n_unheard; i++) {
@@ -95,7 +94,7 @@ static int evaluate_unheard(const struct node_list *nodes, const struct node_sta
 		text_format(command, sizeof command, "mux show %s", mux->name);
 		return findings_add(f, FAULT_SEGMENT_PARTED, 0, object, command,
 		                    "it exchanges no hellos with mux %s at %s, so both answer for the same VIPs", peer->name,
-		                    ip_addr_format(&mux->announce.unheard[i], addr));
+		                    IP_ADDR_TEXT(&mux->announce.unheard[i]));
 	}
 	return 0;
 }

@@ -1,4 +1,5 @@
 #include "common/io/rpc/manager_link.h"
+#include "common/model/value_text.h"
 #include "common/tls/certificate.h"
 #include "common/tls/issuer_list.h"
 #include "manager/clients/api/status/evaluate.h"
@@ -48,7 +49,6 @@ static int report_absent_manager(const struct status_facts *facts, const struct 
                                  struct findings *f)
 {
 	char advice[160] = "";
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr addr;
 	uint16_t port;
 	if (r->has_lost_data)
@@ -62,7 +62,7 @@ static int report_absent_manager(const struct status_facts *facts, const struct 
 	else if (is_of_site && !runs && server == nullptr)
 		text_format(advice, sizeof advice,
 		            ". Changes still work. If the server is lost, run `anantactl server replace %s`",
-		            ip_addr_format(&addr, text));
+		            IP_ADDR_TEXT(&addr));
 	const int code = findings_add(f, FAULT_MANAGER_DOWN, 0, object, "cluster status", "does not answer at %s: %s%s",
 	                              r->info.api, r->err.text, advice);
 	return findings_blame(f, facts->live == nullptr ? server : nullptr,

@@ -1,5 +1,6 @@
 #include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/api/facts/dip_health.h"
 #include "manager/clients/api/facts/route_view.h"
@@ -11,7 +12,6 @@
 static const char *describe_dips(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
                                  bool names_standbys, char *buf, size_t size)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	char health[DIP_HEALTH_TEXT_BYTES];
 	uint32_t n = 0;
 	const char *repair = nullptr;
@@ -35,7 +35,7 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 		else if (n == 0 && dip_info_is_machine(store_lookup_dip(state, dip)))
 			repair = DIP_HEALTH_SERVER_REPAIR;
 		if (n++ == 0)
-			text_format(buf, size, ": %s %s", ip_addr_format(dip, addr), dip_health_format(&h, false, health));
+			text_format(buf, size, ": %s %s", IP_ADDR_TEXT(dip), dip_health_format(&h, false, health));
 	}
 	size_t used = strlen(buf);
 	if (n > 1)
@@ -175,19 +175,17 @@ static bool may_stay_at_holder(const struct status_facts *facts, const struct ip
 
 static int judge_traffic(const struct status_facts *facts, const struct traffic_finding *t, struct findings *f)
 {
-	char name[NAME_BYTES];
-	char text[TRAFFIC_FINDING_TEXT_BYTES];
 	char object[80];
 	char command[96];
 	if (!traffic_finding_is_fault(t))
 		return 0;
-	text_format(object, sizeof object, "vip %s", traffic_finding_format_object(t, name));
+	text_format(object, sizeof object, "vip %s", TRAFFIC_FINDING_OBJECT_TEXT(t));
 	if (t->cause == FINDING_BLOCKED)
-		text_format(command, sizeof command, "dip show %s", ip_addr_format(&t->key.dip, name));
+		text_format(command, sizeof command, "dip show %s", IP_ADDR_TEXT(&t->key.dip));
 	else
-		text_format(command, sizeof command, "vip show %s", ip_addr_format(&t->key.vip, name));
+		text_format(command, sizeof command, "vip show %s", IP_ADDR_TEXT(&t->key.vip));
 	const int code =
-		findings_add(f, traffic_finding_fault(t), t->since_ms, object, command, "%s", traffic_finding_format(t, text));
+		findings_add(f, traffic_finding_fault(t), t->since_ms, object, command, "%s", TRAFFIC_FINDING_TEXT(t));
 	if (t->cause == FINDING_NO_RETURN && may_stay_at_holder(facts, &t->key.vip))
 		return findings_advise_holder(f, &t->key.vip, code);
 	return code;

@@ -8,6 +8,7 @@
 #include "common/base/prose.h"
 #include "common/base/reason.h"
 #include "common/model/event_object.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/status/evaluate.h"
 
 const char *finding_name_of(const struct finding *f, const char *kind)
@@ -75,12 +76,11 @@ int findings_advise(struct findings *f, const char *repair, int code)
 
 int findings_advise_holder(struct findings *f, const struct ip_addr *vip, int code)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (code != 0)
 		return code;
 	struct finding *last = &f->items[f->n - 1];
 	text_format(last->repair, sizeof last->repair, "%s. Behind a provider's or hypervisor's filter, " KEEP_AT_HOLDER,
-	            last->kind->repair, ip_addr_format(vip, text));
+	            last->kind->repair, IP_ADDR_TEXT(vip));
 	return 0;
 }
 

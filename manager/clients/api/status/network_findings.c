@@ -1,3 +1,4 @@
+#include "common/model/value_text.h"
 #include "manager/clients/api/status/evaluate.h"
 #include "manager/core/networks/dependencies.h"
 
@@ -7,7 +8,6 @@ static int add_dependency(const struct store *store, const struct network *n, co
 	char object[sizeof f->items->object];
 	char command[sizeof f->items->command];
 	char member[MEMBER_TEXT_BYTES];
-	char prefix[IP_PREFIX_TEXT_BYTES];
 	const struct store_mark *gone = store_lookup_gone_host(store, &d->dip);
 	text_format(object, sizeof object, "network %s@%s", n->name, n->tenant);
 	text_format(command, sizeof command, "network show %s@%s", n->name, n->tenant);
@@ -15,7 +15,7 @@ static int add_dependency(const struct store *store, const struct network *n, co
 	int code;
 	if (d->route != nullptr)
 		code = findings_add(f, FAULT_NEXT_HOP_DOWN, 0, object, command, "the route to %s leads to %s, but %s",
-		                    ip_prefix_format(&d->route->destination.prefix, prefix), member, problem);
+		                    IP_PREFIX_TEXT(&d->route->destination.prefix), member, problem);
 	else
 		code = findings_advise(
 			f, "start the VM that has this address, or change the network's `dns`",
@@ -34,9 +34,8 @@ static bool is_repeated(const struct network *n, const struct network_route *rou
 
 static int add_silent_resolver(const struct ip_addr *address, struct findings *f)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	char object[sizeof f->items->object];
-	text_format(object, sizeof object, "resolver %s", ip_addr_format(address, text));
+	text_format(object, sizeof object, "resolver %s", IP_ADDR_TEXT(address));
 	return findings_add(f, FAULT_RESOLVER_DOWN, 0, object, "resolver list",
 	                    "it has stopped, or cannot reach the managers and learns no new names");
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
 #include "manager/clients/api/facts/vip_status.h"
@@ -123,7 +124,6 @@ static bool append_item(const struct listing *l, const struct vip_config *vip, c
 
 static json_t *make_page(const struct listing *l)
 {
-	char next[IP_ADDR_TEXT_BYTES];
 	const struct store *state = &l->call->state;
 	struct unused_vips unused = {};
 	if (json_get_flag(l->args, "arrivals"))
@@ -137,7 +137,7 @@ static json_t *make_page(const struct listing *l)
 		json_decref(items);
 		return nullptr;
 	}
-	return page_make(items, ip_addr_is_unspecified(&l->next) ? "" : ip_addr_format(&l->next, next));
+	return page_make(items, ip_addr_is_unspecified(&l->next) ? "" : IP_ADDR_TEXT(&l->next));
 }
 
 // ---- the VIPs of a page ----

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/limits.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/gap_view.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
@@ -50,12 +51,11 @@ struct report {
 
 static bool has_text(const struct report *r, const struct ip_addr *dip)
 {
-	char addr[MEMBER_TEXT_BYTES];
 	const struct dip_info *info = store_lookup_dip(r->state, dip);
 	const struct network *network = r->text[0] != '\0' ? network_cache_match(r->call->client, dip) : nullptr;
-	if (network != nullptr && query_text_is_in(r->text, network_format_dip(network, dip, true, addr)))
+	if (network != nullptr && query_text_is_in(r->text, NETWORK_DIP_TEXT(network, dip, true)))
 		return true;
-	return query_text_is_in(r->text, ip_addr_format(dip, addr)) ||
+	return query_text_is_in(r->text, IP_ADDR_TEXT(dip)) ||
 	       (info != nullptr && (query_text_is_in(r->text, info->vm) || query_text_is_in(r->text, info->host)));
 }
 
@@ -282,7 +282,6 @@ static void put_arrivals(const struct report *r, json_t *status)
 // The VM's host knows whether it uses ARP or ND for a direct VIP. The report is complete without its answer.
 static void put_direct_holder(const struct report *r, json_t *status)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_addr *vip = &r->vip->vip;
 	const struct dip_info *dip = store_lookup_dip(r->state, &r->vip->vm.dip);
 	if (dip == nullptr)
@@ -295,7 +294,7 @@ static void put_direct_holder(const struct report *r, json_t *status)
 	if (hosts.n == 1 && hosts.items[0].arrivals.is_on_segment) {
 		const char *verb = hosts.items[0].arrivals.is_held ? "answers" : "cannot answer";
 		const char *protocol = ip_addr_is_v4(vip) ? "ARP" : "ND";
-		json_t *sentence = json_sprintf("host %s %s %s for %s", dip->host, verb, protocol, ip_addr_format(vip, text));
+		json_t *sentence = json_sprintf("host %s %s %s for %s", dip->host, verb, protocol, IP_ADDR_TEXT(vip));
 		json_object_set_new(status, "segment",
 		                    json_pack("{s:o, s:o}", "held_by", segment_view_holders(&hosts), "text", sentence));
 	}
@@ -325,14 +324,13 @@ static void put_routing_muxes(const struct report *r, json_t *status)
 
 static void put_gap(const struct report *r, json_t *status)
 {
-	char text[GAP_VIEW_TEXT_BYTES];
 	const struct announce_gaps gaps = gap_view_reported(&r->call->nodes, &r->vip->vip);
 	const enum announce_gap worst = announce_gaps_worst(gaps);
 	if (worst == GAP_NONE || worst == GAP_UNDELIVERED) // put_route reports the latter
 		return;
 	json_object_set_new(status, "announce_gap",
 	                    json_pack("{s:b, s:s}", "announced", announce_gaps_level(gaps) >= LEVEL_ANNOUNCED, "text",
-	                              gap_view_explain(&r->call->nodes, r->state, &r->vip->vip, gaps, text)));
+	                              GAP_VIEW_EXPLAIN_TEXT(&r->call->nodes, r->state, &r->vip->vip, gaps)));
 }
 
 static bool wants_traffic(const struct report *r)
@@ -402,7 +400,6 @@ static int report_vip(struct api_call *call, const json_t *args, struct found_vi
 
 static int report_version(struct api_call *call, const json_t *args, uint64_t version, json_t **ret_result)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr addr;
 	struct vip_version_list list = {};
 	if (vip_find_addr(call, json_get_text(args, "vip"), &addr) != 0 ||
@@ -412,7 +409,7 @@ static int report_version(struct api_call *call, const json_t *args, uint64_t ve
 	const int code = list.n > 0 && list.items[0].config != nullptr
 	                     ? report_vip(call, args, (struct found_vip){ list.items[0].config, version }, ret_result)
 	                     : error_set(&call->err, ERR_NOT_FOUND, "vip: %s was deleted at version %" PRIu64,
-	                                 ip_addr_format(&addr, text), version);
+	                                 IP_ADDR_TEXT(&addr), version);
 	vip_version_list_fini(&list);
 	return code;
 }

@@ -71,11 +71,10 @@ static const char *format_detail(const json_t *record, char *buf)
 // Anybody can give a token the name "alice". A person of that name gets a mark that no token's name can have.
 static const char *format_holder(const json_t *caller, char buf[HOLDER_BYTES])
 {
-	char shown[PERSON_SHOWN_BYTES];
 	const char *person = json_get_text(caller, "person");
 	if (person[0] == '\0')
 		return json_get_text(caller, "name");
-	text_format(buf, HOLDER_BYTES, "%s%s", text_is_name(person) ? "@" : "", person_format(person, shown));
+	text_format(buf, HOLDER_BYTES, "%s%s", text_is_name(person) ? "@" : "", PERSON_TEXT(person));
 	return buf;
 }
 

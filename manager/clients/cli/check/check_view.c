@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/value_text.h"
 #include "common/packet/headers.h"
 #include "manager/clients/api/explain/explain_steps.h"
 #include "manager/clients/cli/shell/command.h"
@@ -68,7 +69,6 @@ static bool has_failed_own_call(const struct check *c)
 
 static json_t *make_notes(const struct check *c, const struct check_verdict *v)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	json_t *notes = json_array();
 	const struct endpoint *e = endpoint_of(c);
 	const uint32_t n_dips = count_dips(c);
@@ -78,8 +78,8 @@ static json_t *make_notes(const struct check *c, const struct check_verdict *v)
 	if (c->blind.code != 0)
 		json_array_append_new(notes, json_string(cli_shown(c->blind.text)));
 	if (seen != nullptr && !ip_addr_equal(&seen->seen_addr, &c->local))
-		json_array_append_new(notes, json_sprintf("this machine is behind NAT: the site sees it as %s",
-		                                          ip_addr_format(&seen->seen_addr, text)));
+		json_array_append_new(
+			notes, json_sprintf("this machine is behind NAT: the site sees it as %s", IP_ADDR_TEXT(&seen->seen_addr)));
 	if (seen == nullptr && c->is_captured && v->n_succeeded > 0)
 		json_array_append_new(
 			notes,
@@ -145,11 +145,9 @@ static void print_cause(const struct check_path *p, FILE *out)
 
 void check_view_print(const struct check *c, const struct check_verdict *v, FILE *out)
 {
-	char local[IP_ADDR_TEXT_BYTES];
-	char vip[IP_ENDPOINT_TEXT_BYTES];
 	fprintf(out, "%s -> %s, %s: %u of %u connections succeeded\n",
-	        ip_addr_is_unspecified(&c->local) ? "this machine" : ip_addr_format(&c->local, local),
-	        ip_endpoint_format(&c->vip, c->port, vip), protocol_name(c->protocol), v->n_succeeded, c->n);
+	        ip_addr_is_unspecified(&c->local) ? "this machine" : IP_ADDR_TEXT(&c->local),
+	        IP_ENDPOINT_TEXT(&c->vip, c->port), protocol_name(c->protocol), v->n_succeeded, c->n);
 	for (uint32_t i = 0; i < v->n_paths; i++) {
 		const struct check_path *p = &v->paths[i];
 		if (i == 0 || !is_same_failure(p - 1, p))

@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 #include "common/packet/headers.h"
 #include "manager/clients/cli/doctor/reply_test.h"
 #include "manager/clients/rpc/traffic_fetch.h"
@@ -61,7 +62,6 @@ static enum finding_cause ask_leader(const struct cli *cli, struct check *c, con
 
 void outside_examine(const struct cli *cli, struct check *c)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct endpoint *e = vip_config_match_endpoint(c->config, c->protocol, c->port);
 	if (e == nullptr || !runs_on_server(cli, c))
 		return;
@@ -73,5 +73,5 @@ void outside_examine(const struct cli *cli, struct check *c)
 		text_copy(c->outside_fault, sizeof c->outside_fault, fault);
 	if (fault != nullptr || cause == FINDING_NO_RETURN)
 		text_format(c->outside_advice, sizeof c->outside_advice, "Open the filters, or " KEEP_AT_HOLDER ".",
-		            ip_addr_format(&c->vip, text));
+		            IP_ADDR_TEXT(&c->vip));
 }

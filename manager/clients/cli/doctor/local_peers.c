@@ -13,6 +13,7 @@
 #include "common/io/rpc/conn_source.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/ip_addr.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/status/findings.h"
 #include "manager/clients/rpc/client.h"
 #include "manager/clients/cli/shell/socket_addr.h"
@@ -154,14 +155,13 @@ void check_agent(struct machine *m, struct report *r)
 	}
 	for (uint32_t i = 0; reply.type == MESSAGE_STATUS_REPLY && i < reply.status.n_dips; i++) {
 		const struct dip_status *dip = &reply.status.dips[i];
-		char addr[IP_ADDR_TEXT_BYTES];
 		if (strcmp(dip->state, "attached") == 0)
 			continue;
 		n_bad++;
 		const char *repair = "start the VM, or detach it with `anantactl host detach`";
 		if (ip_addr_equal(&dip->dip, &m->node.address.addr) || ip_addr_equal(&dip->dip, &m->node.address6.addr))
 			repair = "restart ananta-agent, which creates the interface " SHARED_MACHINE_PORT;
-		report_add(r, "vm-ports", CHECK_FAIL, repair, "%s: %s", ip_addr_format(&dip->dip, addr), dip->state);
+		report_add(r, "vm-ports", CHECK_FAIL, repair, "%s: %s", IP_ADDR_TEXT(&dip->dip), dip->state);
 	}
 	for (uint32_t i = 0; reply.type == MESSAGE_STATUS_REPLY && i < reply.status.n_troubles; i++) {
 		const struct trouble *t = &reply.status.troubles[i];

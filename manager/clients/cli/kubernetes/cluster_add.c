@@ -7,6 +7,8 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
+#include "common/tls/certificate_text.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
 #include "manager/clients/cli/access/token_commands.h"
 #include "manager/clients/cli/kubernetes/cluster.h"
@@ -268,14 +270,13 @@ static void explain_walls(const struct store *s)
 	const char *heading =
 		"A controller in a VM cannot reach the managers yet. This opens their port to the VMs of all tenants:\n";
 	for (uint32_t i = 0; i < s->managers.n; i++) {
-		char text[IP_ADDR_TEXT_BYTES];
 		struct ip_addr addr;
 		uint16_t port;
 		if (ip_endpoint_parse(store_manager(s, i)->api, &addr, &port, nullptr) != 0 || is_open_to_vms(s, &addr, port))
 			continue;
 		fprintf(stderr,
 		        "%s  anantactl settings set 'walls.open+={\"prefix\":\"%s/%d\",\"protocol\":\"tcp\",\"ports\":%u}'\n",
-		        heading, ip_addr_format(&addr, text), ip_addr_is_v4(&addr) ? 32 : 128, port);
+		        heading, IP_ADDR_TEXT(&addr), ip_addr_is_v4(&addr) ? 32 : 128, port);
 		heading = "";
 	}
 }
@@ -291,20 +292,18 @@ static const struct ip_prefix *find_overlap(const struct grant *a, const struct 
 
 static void explain_overlaps(const struct store *s, const struct addition *a)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	for (uint32_t i = 0; i < s->grants.n; i++) {
 		const struct grant *g = store_at(&s->grants, i);
 		const struct ip_prefix *shared = find_overlap(&a->asked, g);
 		if (shared != nullptr && g->who.role == IDENTITY_TENANT && !grant_has_tenant(g, a->name))
 			cli_complain("warning: %s overlaps the prefixes of tenant/%s, so both may use the VMs there that have no "
 			             "tenant; `anantactl dip set DIP --tenant` keeps them apart",
-			             ip_prefix_format(shared, text), g->who.name);
+			             IP_PREFIX_TEXT(shared), g->who.name);
 	}
 }
 
 static void explain(const struct cli *cli, const struct addition *a)
 {
-	char until[CERTIFICATE_TIME_BYTES];
 	fprintf(stderr, "Cluster %s is the tenant %s, and takes addresses from the pool %s.\n", a->name, a->name,
 	        a->pool->name);
 	if (a->pool->n_tenants == 0)
@@ -320,7 +319,7 @@ static void explain(const struct cli *cli, const struct addition *a)
 	fprintf(stderr,
 	        "The Secret's tokens expire on %s. Whatever has joined by then keeps working. For new tokens, repeat this "
 	        "command and apply its output.\n",
-	        certificate_format_time(a->tokens[CONTROLLER].expires_ms / 1000, until));
+	        CERTIFICATE_TIME_TEXT(a->tokens[CONTROLLER].expires_ms / 1000));
 	if (a->n_earlier > 0)
 		fprintf(stderr, "Earlier tokens %s: %u\n",
 		        options_has(cli->options, "--replace") ? "revoked" : "that stay valid, unless you add --replace",
@@ -337,14 +336,13 @@ static void explain(const struct cli *cli, const struct addition *a)
 // No value needs escaping in YAML's double quotes.
 static void print_secret(const struct cli *cli, const struct addition *a)
 {
-	char list[KUBE_MANAGERS_TEXT_BYTES];
 	char text[TOKENS][TOKEN_TEXT_BYTES];
 	char until[UTC_TEXT_BYTES];
 	struct kube_managers managers = {};
 	for (uint32_t i = 0; i < cli->state.managers.n; i++)
 		kube_managers_add(&managers, store_manager(&cli->state, i)->api);
 	utc_format(a->tokens[CONTROLLER].expires_ms, until);
-	json_t *data = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "managers", kube_managers_format(&managers, list), "cluster",
+	json_t *data = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "managers", KUBE_MANAGERS_TEXT(&managers), "cluster",
 	                         a->name, "pool", a->pool->name, KUBE_SECRET_CONTROLLER_TOKEN,
 	                         token_text_format(&a->texts[CONTROLLER], text[CONTROLLER]), KUBE_SECRET_AGENT_TOKEN,
 	                         a->has_vms ? nullptr : token_text_format(&a->texts[AGENT], text[AGENT]));

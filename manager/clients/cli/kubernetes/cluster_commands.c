@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/kubernetes/cluster.h"
 #include "manager/clients/cli/shell/shared_rows.h"
@@ -44,7 +45,6 @@ static void describe_members(const struct store *s, const char *name, json_t *ro
 
 static json_t *describe(const struct store *s, const char *name)
 {
-	char until[UTC_TEXT_BYTES];
 	json_t *pools = json_array();
 	uint64_t last_ms = 0;
 	int n_tokens = 0;
@@ -61,7 +61,7 @@ static json_t *describe(const struct store *s, const char *name)
 		last_ms = t->expires_ms > last_ms ? t->expires_ms : last_ms;
 	}
 	json_t *row = json_pack("{s:s, s:o, s:i, s:s?}", "cluster", name, "pools", pools, "tokens", n_tokens, "expires",
-	                        n_tokens > 0 ? utc_format(last_ms, until) : nullptr);
+	                        n_tokens > 0 ? UTC_TEXT(last_ms) : nullptr);
 	describe_members(s, name, row);
 	return row;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/node_state.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/gap_view.h"
 #include "manager/clients/cli/kubernetes/cluster.h"
 #include "manager/clients/cli/kubernetes/listing.h"
@@ -169,7 +170,6 @@ static bool counts_as_problem(const struct migration *m, enum reach reach)
 // Sets *is_harmed if the Service has an address, and would lose it or have a problem.
 static json_t *describe(const struct migration *m, const struct preview_service *v, bool *is_harmed)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct preview *p = &m->preview;
 	const struct kube_service *s = v->before;
 	json_t *before = json_array();
@@ -180,7 +180,7 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 	for (const struct kube_ingress *in = s->ingress; in < s->ingress + s->n_ingress; in++) {
 		if (ip_addr_is_unspecified(&in->addr))
 			continue;
-		json_array_append_new(before, json_string(ip_addr_format(&in->addr, text)));
+		json_array_append_new(before, json_string(IP_ADDR_TEXT(&in->addr)));
 		if (v->after.has_condition && !is_served_at(p, v, &in->addr))
 			json_array_append_new(notes, explain_loss(p, &in->addr));
 	}
@@ -190,7 +190,7 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 	for (const struct ip_addr *addr = v->after.addrs; addr < v->after.addrs + v->after.n_addrs; addr++) {
 		if (!is_served_at(p, v, addr))
 			continue;
-		json_array_append_new(after, json_string(ip_addr_format(addr, text)));
+		json_array_append_new(after, json_string(IP_ADDR_TEXT(addr)));
 		const struct vip_config *vip = store_lookup_vip(&p->state.store, addr);
 		const enum reach own = note_reach(m, v, vip, notes);
 		reach = own > reach ? own : reach;

@@ -123,18 +123,17 @@ static void print_workers(const json_t *counters)
 		"worker_rx_packets", "worker_forwarded_packets", "worker_handed_over_packets", "worker_dropped_packets",
 		"worker_pins",       "worker_overloaded"
 	};
-	char text[COUNTER_TEXT_BYTES];
 	struct table *t = table_create("WORKER <RX <FORWARDED <HANDED-OVER <DROPPED <PINS <OVERLOADED");
 	uint32_t n = 0;
 	for (;; n++) {
 		struct counter c = { .name = "worker_rx_packets" };
 		text_format(c.label, sizeof c.label, "%u", n);
-		if (json_object_get(counters, counter_format(&c, text)) == nullptr)
+		if (json_object_get(counters, COUNTER_TEXT(&c)) == nullptr)
 			break;
 		table_add_u64(t, n);
 		for (size_t i = 0; i < countof(columns); i++) {
 			text_copy(c.name, sizeof c.name, columns[i]);
-			table_add_u64(t, json_get_number(counters, counter_format(&c, text)));
+			table_add_u64(t, json_get_number(counters, COUNTER_TEXT(&c)));
 		}
 	}
 	if (n > 0) {

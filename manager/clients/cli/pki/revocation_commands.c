@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/os/input_file.h"
+#include "common/model/value_text.h"
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
@@ -180,7 +181,6 @@ int certificates_fetch(struct cli *cli, struct sighting **items, uint32_t *n, st
 
 static enum status list_certificates(struct cli *cli, const char *operand)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	struct sighting *items = nullptr;
 	uint32_t n = 0;
 	struct error err = {};
@@ -199,8 +199,8 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 		for (uint32_t i = 0; i < cli->state.standings.n; i++) {
 			const struct standing *s = store_at(&cli->state.standings, i);
 			if (s->state != STANDING_ADMITTED)
-				json_array_append_new(rows, json_pack("{s:s, s:s, s:o}", "identity", identity_format(&s->who, who),
-				                                      "state", revocation_status_name(s->state), "revoked",
+				json_array_append_new(rows, json_pack("{s:s, s:s, s:o}", "identity", IDENTITY_TEXT(&s->who), "state",
+				                                      revocation_status_name(s->state), "revoked",
 				                                      json_from_time(s->revoked_ms)));
 		}
 		cli_print_rows(cli, "IDENTITY STATE UNTIL <DAYS=days_left FROM <CONNECTIONS", rows);

@@ -45,11 +45,10 @@ static json_t *make_list(const struct options *o, uint64_t methods)
 
 static int parse_list(const char *text, json_t **ret_list, struct error *err)
 {
-	char words[FIELD_WORDS_BYTES];
 	json_error_t problem;
 	if (text[strspn(text, " \t\r\n")] != '[')
-		return error_set(err, ERR_INVALID, "--announce: must be %s, or a JSON list, got \"%s\"",
-		                 field_words_format(ways, words), text);
+		return error_set(err, ERR_INVALID, "--announce: must be %s, or a JSON list, got \"%s\"", FIELD_WORDS_TEXT(ways),
+		                 text);
 	*ret_list = json_loads(text, JSON_REJECT_DUPLICATES, &problem);
 	if (*ret_list == nullptr)
 		return error_set(err, ERR_INVALID, "--announce: line %d, column %d: %s", problem.line, problem.column,

@@ -6,6 +6,7 @@
 #include "common/base/list_reader.h"
 #include "common/io/os/program.h"
 #include "common/model/objects/covered.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/doctor/network.h"
 #include "manager/clients/cli/resolver/feeder.h"
@@ -41,20 +42,18 @@ static enum status read_options(const struct cli *cli, struct resolver_addresses
 
 static void warn_of_routes(const struct cluster_settings *settings, const struct ip_addr *own)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	struct ip_addr source;
 	for (uint32_t i = 0; i < settings->n_network_prefixes; i++) {
 		const struct ip_prefix *prefix = &settings->network_prefixes[i];
 		if (ip_addr_is_same_family(&prefix->addr, own) && !network_find_source(&prefix->addr, &source))
 			cli_complain("warning: this machine has no route to %s, so it cannot answer the members there",
-			             ip_prefix_format(prefix, text));
+			             IP_PREFIX_TEXT(prefix));
 	}
 }
 
 // Without --address, they are those of the machine's mux or host.
 static enum status complete_addresses(struct cli *cli, struct resolver_addresses *own)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct node_info *node;
 	const enum status status = cli_query_both(cli, query_all(OBJECT_MUX, 0), query_all(OBJECT_HOST, 0));
 	if (status != STATUS_DONE)
@@ -66,7 +65,7 @@ static enum status complete_addresses(struct cli *cli, struct resolver_addresses
 	for (uint32_t i = 0; i < own->n; i++) {
 		if (!resolver_address_is_local(&own->items[i])) {
 			cli_complain("--address: this machine does not have %s; run the command where the resolver is to run",
-			             ip_addr_format(&own->items[i], text));
+			             IP_ADDR_TEXT(&own->items[i]));
 			return STATUS_USAGE;
 		}
 		warn_of_routes(&cli->state.settings, &own->items[i]);

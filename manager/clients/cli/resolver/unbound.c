@@ -20,6 +20,7 @@
 #include "common/io/os/state_dir.h"
 #include "common/io/os/trusted_path.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/resolver/view.h"
 #include "manager/clients/cli/site/resolver_unit.h"
 #include "manager/clients/cli/site/system.h"
@@ -102,7 +103,6 @@ static struct resolver_addresses read_machines_resolvers(void)
 static int write_config(const char *dir, const char *user, const struct resolver_addresses *own,
                         struct resolver_addresses upstream, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	FILE *file = fopen(PATH_OF(NEW_FILE), "we");
 	if (file == nullptr)
 		return finish_file(nullptr, "unbound.conf", err);
@@ -114,13 +114,13 @@ static int write_config(const char *dir, const char *user, const struct resolver
 	              " local-zone: home.arpa. nodefault\n local-zone: test. nodefault\n",
 	              dir, user, dir, QUERIES_PER_S);
 	for (uint32_t i = 0; i < own->n; i++)
-		(void)fprintf(file, " interface: %s\n", ip_addr_format(&own->items[i], text));
+		(void)fprintf(file, " interface: %s\n", IP_ADDR_TEXT(&own->items[i]));
 	if (upstream.n > 0)
 		(void)fputs("forward-zone:\n name: .\n", file);
 	else
 		(void)fprintf(file, " infra-keep-probing: yes\n infra-host-ttl: %d\n", AUTHORITY_TTL_S);
 	for (uint32_t i = 0; i < upstream.n; i++)
-		(void)fprintf(file, " forward-addr: %s\n", ip_addr_format(&upstream.items[i], text));
+		(void)fprintf(file, " forward-addr: %s\n", IP_ADDR_TEXT(&upstream.items[i]));
 	(void)fprintf(file, "include: \"%s/*.view\"\n", dir);
 	return finish_file(file, "unbound.conf", err);
 }

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/resolver/view.h"
 
+#include "common/model/value_text.h"
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/documents/member_dns.h"
 
@@ -41,13 +42,12 @@ static void add_address(json_t *names, const struct network *n, const char *name
 
 json_t *view_make(const struct store *store, const struct network *n)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	char domain[NETWORK_DOMAIN_BYTES];
 	json_t *blocks = json_array();
 	json_t *names = json_object();
 	const bool has_domain = network_format_domain(n, domain);
 	for (uint32_t i = 0; i < n->n_blocks; i++)
-		json_array_append_new(blocks, json_string(ip_prefix_format(&n->blocks[i], text)));
+		json_array_append_new(blocks, json_string(IP_PREFIX_TEXT(&n->blocks[i])));
 	for (uint32_t i = 0; i < store_n_addresses(store); i++) {
 		const struct dip_info *dip = store_address(store, i);
 		if (!dip_info_is_shared(dip))

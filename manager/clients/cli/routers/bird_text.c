@@ -1,5 +1,7 @@
 #include "manager/clients/cli/routers/bird_text.h"
 
+#include "common/model/value_text.h"
+
 #define GRACEFUL_SHUTDOWN "  if (65535, 0) ~ bgp_community then bgp_local_pref = 0; # GRACEFUL_SHUTDOWN\n"
 
 static const char *const exports[ROUTER_GROUPS] = {
@@ -11,7 +13,6 @@ static const char *const exports[ROUTER_GROUPS] = {
 // A set holds only one family.
 static void write_accept(const struct router *r, enum router_list list, bool is_v4, FILE *out)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	const char *separator = "";
 	if (!router_has_family(r, list, is_v4))
 		return;
@@ -20,7 +21,7 @@ static void write_accept(const struct router *r, enum router_list list, bool is_
 		const struct ip_prefix *prefix = &r->lists[list].items[i];
 		if (ip_addr_is_v4(&prefix->addr) != is_v4)
 			continue;
-		fprintf(out, "%s%s%s", separator, ip_prefix_format(prefix, text), list == ROUTER_NETWORKS ? "" : "+");
+		fprintf(out, "%s%s%s", separator, IP_PREFIX_TEXT(prefix), list == ROUTER_NETWORKS ? "" : "+");
 		separator = ", ";
 	}
 	fprintf(out, "] then accept; # %s\n", router_list_names[list]);
@@ -97,7 +98,6 @@ static void write_own_routes(const struct router *r, FILE *out)
 
 void router_write_bird(const struct router *r, FILE *out)
 {
-	char id[IP_ADDR_TEXT_BYTES];
 	fputs("# Printed by `anantactl router config`.\n"
 	      "# On Linux, enable forwarding and set fib_multipath_hash_policy=1 for both families.\n",
 	      out);
@@ -107,7 +107,7 @@ void router_write_bird(const struct router *r, FILE *out)
 	        "router id %s;\n"
 	        "debug protocols { states };\n"
 	        "protocol device { }\n",
-	        ip_addr_format(&r->id, id));
+	        IP_ADDR_TEXT(&r->id));
 	if (r->bfd_ms > 0)
 		fprintf(out, "protocol bfd { interface \"*\" { interval %u ms; multiplier %u; }; }\n", r->bfd_ms,
 		        r->bfd_multiplier);

@@ -1,6 +1,8 @@
 // vtysh applies the text line by line, so filters come first and peers last.
 #include "manager/clients/cli/routers/frr_text.h"
 
+#include "common/model/value_text.h"
+
 struct frr_family {
 	int version;
 	unsigned bits;
@@ -17,13 +19,12 @@ static const unsigned entry_numbers[ROUTER_LISTS] = {
 
 static void write_prefix_list(const struct router *r, enum router_list list, const struct frr_family *f, FILE *out)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	for (uint32_t i = 0; i < r->lists[list].n; i++) {
 		const struct ip_prefix *prefix = &r->lists[list].items[i];
 		if (ip_addr_is_v4(&prefix->addr) != (f->version == 4))
 			continue;
 		fprintf(out, "%s prefix-list %s seq %u permit %s", f->keyword, router_list_names[list], 5 * (i + 1),
-		        ip_prefix_format(prefix, text));
+		        IP_PREFIX_TEXT(prefix));
 		if (list != ROUTER_NETWORKS && prefix->bits < f->bits)
 			fprintf(out, " le %u", f->bits);
 		fputs("\n", out);
@@ -124,7 +125,6 @@ static void write_peer(const struct router_peer *peer, const char *group, FILE *
 
 static void write_bgp(const struct router *r, FILE *out)
 {
-	char id[IP_ADDR_TEXT_BYTES];
 	fprintf(out,
 	        "! By default, FRR uses all equal paths, honours GRACEFUL_SHUTDOWN and helps a peer's graceful restart.\n"
 	        "router bgp %u\n"
@@ -134,7 +134,7 @@ static void write_bgp(const struct router *r, FILE *out)
 	        " bgp bestpath as-path multipath-relax\n"
 	        " bgp listen limit 5000\n"
 	        " timers bgp %u %u\n",
-	        r->as, ip_addr_format(&r->id, id), r->hold_s / 3, r->hold_s);
+	        r->as, IP_ADDR_TEXT(&r->id), r->hold_s / 3, r->hold_s);
 	for (enum router_group group = 0; group < ROUTER_GROUPS; group++)
 		if (router_has_group(r, group))
 			write_peer_group(r, group, out);

@@ -156,9 +156,8 @@ static enum status put_value(struct cli *cli, const struct parameter *p, const c
 
 static enum status bind_parameter(struct cli *cli, const struct parameter *p, const char *text)
 {
-	char name[PARAMETER_USAGE_BYTES];
 	const struct argument *a =
-		operation_argument(operation_lookup(cli->command->operation), parameter_argument(p, name));
+		operation_argument(operation_lookup(cli->command->operation), PARAMETER_ARGUMENT_TEXT(p));
 	if (a == nullptr)
 		return STATUS_DONE; // the command's function reads it
 	if (!p->is_list || a->type != ARG_JSON)

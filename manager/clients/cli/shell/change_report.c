@@ -97,7 +97,6 @@ enum status report_change(struct cli *cli, const char *noun, const char *name, c
 // Operations on documents answer with a plan, and the others only say whether they would change anything.
 enum status change_report_plan(const struct cli *cli, json_t *result)
 {
-	char name[COMMAND_NAME_BYTES];
 	const json_t *plan = json_given(result, "plan");
 	const bool differs = strcmp(json_get_text(result, "result"), "unchanged") != 0;
 	print_schema_plan(result);
@@ -114,7 +113,7 @@ enum status change_report_plan(const struct cli *cli, json_t *result)
 		const json_t *losses = json_object_get(result, "without_capacity");
 		for (size_t i = 0; json_given(result, "mux") != nullptr && i < json_array_size(losses); i++)
 			fprintf(stderr, "warning: %s\n", json_get_text(json_array_get(losses, i), "text"));
-		printf("plan: `%s` would %s\n", command_name(cli->command, name),
+		printf("plan: `%s` would %s\n", COMMAND_NAME_TEXT(cli->command),
 		       differs ? "be accepted, and make its change" : "change nothing");
 	}
 	json_decref(result);

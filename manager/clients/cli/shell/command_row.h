@@ -161,6 +161,7 @@ struct command {
 // Writes the command's name, such as "vip apply". Returns buf.
 #define COMMAND_NAME_BYTES 64
 const char *command_name(const struct command *c, char buf[COMMAND_NAME_BYTES]);
+#define COMMAND_NAME_TEXT(c) command_name(c, (char[COMMAND_NAME_BYTES]){})
 
 // Returns the command's option of this name, or NULL if it has none.
 const struct parameter *command_option(const struct command *c, const char *name);
@@ -171,6 +172,7 @@ const char *parameter_usage(const struct parameter *p, char buf[PARAMETER_USAGE_
 
 // Writes the name of the operation's argument for this parameter, or "" if there is none. Returns buf.
 const char *parameter_argument(const struct parameter *p, char buf[PARAMETER_USAGE_BYTES]);
+#define PARAMETER_ARGUMENT_TEXT(p) parameter_argument(p, (char[PARAMETER_USAGE_BYTES]){})
 
 static inline bool parameter_may_name_member(const struct parameter *p)
 {

@@ -151,12 +151,11 @@ static enum completion completion_of(const struct parameter *p)
 		[VALUE_HOST] = OFFER_HOST,     [VALUE_GROUP] = OFFER_GROUP,         [VALUE_NETWORK] = OFFER_NETWORK,
 		[VALUE_NEW_VM] = OFFER_VM,     [VALUE_RUNNING_VM] = OFFER_VM,       [VALUE_CLIENT] = OFFER_DIP,
 	};
-	char argument[PARAMETER_USAGE_BYTES];
 	if (p->completion != OFFER_NOTHING)
 		return p->completion;
 	if (parameter_may_name_vip(p))
 		return OFFER_VIP;
-	if (strcmp(parameter_argument(p, argument), "tenant") == 0)
+	if (strcmp(PARAMETER_ARGUMENT_TEXT(p), "tenant") == 0)
 		return OFFER_TENANT;
 	return strcmp(p->name, "--network") == 0 ? OFFER_NETWORK : of_types[p->type];
 }

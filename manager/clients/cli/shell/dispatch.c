@@ -233,7 +233,6 @@ static const struct parameter *find_like_option(const struct parameter *rows, co
 // Complains, and adds advice that this command can follow. `c` may be NULL, and `option` may be "".
 static enum status refuse_option(const struct command *c, const char *option, const char *complaint)
 {
-	char name[COMMAND_NAME_BYTES];
 	int rating = 0;
 	const struct parameter *like = nullptr;
 	if (option[0] != '\0') {
@@ -246,7 +245,7 @@ static enum status refuse_option(const struct command *c, const char *option, co
 	         strchr(c->example, '=') != nullptr)
 		cli_complain("%s; set a field as in `anantactl %s`", complaint, c->example);
 	else if (c != nullptr)
-		cli_complain("%s; try `anantactl %s --help`", complaint, command_name(c, name));
+		cli_complain("%s; try `anantactl %s --help`", complaint, COMMAND_NAME_TEXT(c));
 	else
 		cli_complain("%s; try `anantactl --help`", complaint);
 	return STATUS_USAGE;

@@ -42,7 +42,6 @@ static enum status call_verb(struct cli *cli, const char *verb, json_t *args, st
 // Prints the plan of a change, and asks if that is called for. On failure, *err may say why, and is not printed yet.
 static enum status review_plan(struct cli *cli, const char *verb, bool always_asks, struct error *err)
 {
-	char name[COMMAND_NAME_BYTES];
 	struct api_call call;
 	json_t *result = nullptr;
 	json_object_set_new(cli->args, "dry_run", json_true());
@@ -60,7 +59,7 @@ static enum status review_plan(struct cli *cli, const char *verb, bool always_as
 	}
 	(void)change_report_plan(cli, result);
 	(void)fflush(stdout);
-	return always_asks || has_warnings ? consent_ask(cli->options, command_name(cli->command, name), false)
+	return always_asks || has_warnings ? consent_ask(cli->options, COMMAND_NAME_TEXT(cli->command), false)
 	                                   : STATUS_DONE;
 }
 
@@ -241,7 +240,6 @@ enum status edits_show(struct cli *cli, const char *operand)
 
 static json_t *summarize_changes(const json_t *changes)
 {
-	char line[DOCUMENT_CHANGE_BYTES];
 	char text[DOCUMENT_CHANGE_BYTES] = "";
 	const size_t n = json_array_size(changes);
 	for (size_t i = 0; i < n && i < HISTORY_CHANGES_SHOWN; i++) {
@@ -252,7 +250,7 @@ static json_t *summarize_changes(const json_t *changes)
 		if (json_is_object(json_object_get(change, "from")) &&
 		    document_item_label(json_object_get(change, "from")) != nullptr)
 			json_object_set_new(change, "from", json_string(""));
-		prose_append(text, sizeof text, "%s%s", i > 0 ? "; " : "", document_format_change(change, line));
+		prose_append(text, sizeof text, "%s%s", i > 0 ? "; " : "", DOCUMENT_CHANGE_TEXT(change));
 		json_decref(change);
 	}
 	if (n > HISTORY_CHANGES_SHOWN)

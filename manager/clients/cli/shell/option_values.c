@@ -27,8 +27,7 @@ static bool is_empty(const char *text)
 
 static enum status refuse_empty(const struct command *c, const char *name)
 {
-	char command[COMMAND_NAME_BYTES];
-	cli_complain("%s: %s is empty, as when a variable is unset; give a value", command_name(c, command), name);
+	cli_complain("%s: %s is empty, as when a variable is unset; give a value", COMMAND_NAME_TEXT(c), name);
 	return STATUS_USAGE;
 }
 

@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/base/server_names.h"
 #include "manager/clients/api/vips/changes/vip_editing.h"
@@ -98,7 +99,6 @@ static enum status resolve_members(struct resolution *r)
 // Replaces the name in NAME, NAME:PORT or a URL. Any other text stays, and the command says what is wrong with it.
 static enum status resolve_host(struct resolution *r, enum name_kind kind)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	struct typed_host host;
 	struct named_object found;
 	if (typed_host_parse(*r->text, &host, nullptr) != 0 || !name_lookup_applies(kind, host.name))
@@ -111,7 +111,7 @@ static enum status resolve_host(struct resolution *r, enum name_kind kind)
 	const bool needs_brackets = (n_scheme > 0 || service[0] != '\0') && !ip_addr_is_v4(&found.addr);
 	char text[ARG_TEXT_MAX];
 	text_format(text, sizeof text, needs_brackets ? "%.*s[%s]%s" : "%.*s%s%s", (int)n_scheme, *r->text,
-	            ip_addr_format(&found.addr, addr), service);
+	            IP_ADDR_TEXT(&found.addr), service);
 	*r->text = keep_text(r, json_string_nocheck(text));
 	return STATUS_DONE;
 }
@@ -282,7 +282,6 @@ static enum status resolve_new_vm(struct resolution *r)
 
 static enum status resolve_running_vm(struct resolution *r)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	struct named_object found;
 	const char *dip = options_get(r->options, "--dip");
 	if (options_has_any(r->options, "--network", "--agent-socket"))
@@ -297,7 +296,7 @@ static enum status resolve_running_vm(struct resolution *r)
 	if (dip == nullptr && found.name.network[0] != '\0')
 		return spread_vm_name(r, &found.name);
 	*r->text = keep_text(r, json_string(found.name.name));
-	return dip != nullptr ? STATUS_DONE : imply_option(r, "--dip", ip_addr_format(&found.addr, addr));
+	return dip != nullptr ? STATUS_DONE : imply_option(r, "--dip", IP_ADDR_TEXT(&found.addr));
 }
 
 // ---- the passes: each one needs what those before it have found ----

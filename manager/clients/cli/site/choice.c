@@ -4,6 +4,7 @@
 #include <stdcountof.h>
 
 #include "common/model/shared_names.h"
+#include "common/model/value_text.h"
 
 static int choose_name(const char *given, const char *host_name, char *name, struct error *err)
 {
@@ -111,7 +112,6 @@ static const struct machine_address *find_best(const struct site_request *r, con
 
 static int choose_shared(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const bool are_given = !ip_addr_is_unspecified(&r->addresses[0]) || !ip_addr_is_unspecified(&r->addresses[1]);
 	const char *interface = choose_interface(r, f, err);
 	if (interface == nullptr)
@@ -122,12 +122,12 @@ static int choose_shared(const struct site_request *r, const struct site_facts *
 		if (a == nullptr && !ip_addr_is_unspecified(&r->addresses[i]))
 			return error_set(err, ERR_INVALID,
 			                 "--address: %.40s does not have %s; give an address that the machine has already",
-			                 interface, ip_addr_format(&r->addresses[i], text));
+			                 interface, IP_ADDR_TEXT(&r->addresses[i]));
 		if (a == nullptr)
 			continue;
 		if (a->is_fleeting)
 			return error_set(err, ERR_INVALID, "--address: %s is temporary or deprecated; give a stable one",
-			                 ip_addr_format(&a->prefix.addr, text));
+			                 IP_ADDR_TEXT(&a->prefix.addr));
 		if (!a->is_up)
 			return error_set(err, ERR_INVALID, "%s is down; bring it up, or give another --interface", interface);
 		s->addresses[i] = (struct optional_prefix){ a->prefix, true };
@@ -196,11 +196,10 @@ static bool follow_address(const struct machine_network *n, struct site *s)
 
 int choice_confirm(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (!site_is_dedicated(s) && !follow_address(&f->network, s))
 		return error_set(err, ERR_CONFLICT,
 		                 "%s no longer has the address %s; restore it, or run `anantactl reset` first", s->interface,
-		                 ip_addr_format(&site_address(s, false)->addr, text));
+		                 IP_ADDR_TEXT(&site_address(s, false)->addr));
 	bool differs = r->name != nullptr && !is_called(s, r->name);
 	if (r->interface != nullptr)
 		differs |= strcmp(r->interface, s->interface) != 0 && strcmp(r->interface, f->site.interface) != 0;
@@ -212,6 +211,6 @@ int choice_confirm(const struct site_request *r, const struct site_facts *f, str
 	if (differs)
 		return error_set(err, ERR_CONFLICT,
 		                 "this machine is already %s, with %s on %s; to change that, run `anantactl reset` first",
-		                 s->name, ip_addr_format(&site_address(s, false)->addr, text), s->interface);
+		                 s->name, IP_ADDR_TEXT(&site_address(s, false)->addr), s->interface);
 	return 0;
 }

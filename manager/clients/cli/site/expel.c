@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/value_text.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
@@ -157,11 +158,10 @@ static enum status run_expulsion(struct cli *cli, struct expulsion *e)
 
 static void print_expulsion(const struct cli *cli, const char *operand, const struct expulsion *e)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	json_t *revoked = json_array();
 	json_t *warnings = json_array();
 	for (uint32_t i = 0; i < e->n_identities; i++)
-		json_array_append_new(revoked, json_string(identity_format(&e->identities[i], who)));
+		json_array_append_new(revoked, json_string(IDENTITY_TEXT(&e->identities[i])));
 	if (e->has_vms)
 		json_array_append_new(warnings, json_string("its host stays listed until you run `anantactl server remove` "
 		                                            "with --stop-vms, which keeps the addresses of its VMs"));
@@ -174,7 +174,7 @@ static void print_expulsion(const struct cli *cli, const char *operand, const st
 	}
 	printf("server %s expelled (version %llu)\nrevoked:", operand, (unsigned long long)e->version);
 	for (uint32_t i = 0; i < e->n_identities; i++)
-		printf(" %s", identity_format(&e->identities[i], who));
+		printf(" %s", IDENTITY_TEXT(&e->identities[i]));
 	printf("\n");
 	if (e->rotates)
 		rotation_print(&e->rotation);

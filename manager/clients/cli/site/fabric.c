@@ -2,6 +2,7 @@
 
 #include <stdcountof.h>
 
+#include "common/model/value_text.h"
 #include "manager/audit/object_json.h"
 
 static bool is_numbered(const struct fabric *f)
@@ -95,14 +96,12 @@ static int check_routers(const struct fabric *f, const struct site *s, const cha
 
 static int check_has_gateway(const struct fabric *f, const struct optional_prefix *own, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	struct ip_addr gateways[FABRIC_GATEWAYS_MAX];
 	if (!own->is_set || list_gateways(f, own, gateways) > 0)
 		return 0;
 	if (f->n_uplinks == 1 && !ip_addr_is_v4(&own->prefix.addr) && list_gateways(f, &link_local, gateways) > 0)
 		return 0;
-	return error_set(err, ERR_INVALID, "--gateway: name a router in the subnet of %s",
-	                 ip_prefix_format(&own->prefix, text));
+	return error_set(err, ERR_INVALID, "--gateway: name a router in the subnet of %s", IP_PREFIX_TEXT(&own->prefix));
 }
 
 static int check_routed_links(const struct fabric *f, struct error *err)
@@ -208,14 +207,13 @@ static void set_number(json_t *object, const char *field, uint64_t value)
 
 static json_t *make_gateways(const struct fabric *f, const struct optional_prefix addresses[2])
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr gateways[FABRIC_GATEWAYS_MAX];
 	const struct optional_prefix *subnets[] = { &addresses[0], &addresses[1], &link_local };
 	json_t *list = json_array();
 	for (size_t i = 0; i < countof(subnets); i++) {
 		const uint32_t n = list_gateways(f, subnets[i], gateways);
 		for (uint32_t k = 0; k < n; k++)
-			json_array_append_new(list, json_string(ip_addr_format(&gateways[k], text)));
+			json_array_append_new(list, json_string(IP_ADDR_TEXT(&gateways[k])));
 	}
 	return list;
 }
@@ -227,19 +225,18 @@ static json_t *name_nic(const char *uplink)
 
 static json_t *make_link(const struct fabric *f, uint32_t i)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	const char *field = "address";
 	json_t *link = name_nic(f->uplinks[i]);
 	for (const struct optional_prefix *a = f->link_addresses[i]; a < f->link_addresses[i] + 2; a++) {
 		if (!a->is_set)
 			continue;
-		json_object_set_new(link, field, json_string(ip_prefix_format(&a->prefix, text)));
+		json_object_set_new(link, field, json_string(IP_PREFIX_TEXT(&a->prefix)));
 		field = "address6";
 	}
 	if (is_numbered(f))
 		json_object_set_new(link, "gateways", make_gateways(f, f->link_addresses[i]));
 	else if (f->n_peers > 0)
-		json_object_set_new(link, "gateways", json_pack("[s]", ip_addr_format(&f->peers[i], text)));
+		json_object_set_new(link, "gateways", json_pack("[s]", IP_ADDR_TEXT(&f->peers[i])));
 	return link;
 }
 
@@ -258,12 +255,11 @@ static json_t *make_uplink(const struct fabric *f)
 
 static json_t *make_peer(const struct fabric *f, uint32_t i)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	json_t *peer = json_pack("{s:o}", "name", json_sprintf("router%u", i + 1));
 	if (is_unnumbered(f))
 		json_object_set_new(peer, "interface", json_string(f->uplinks[i]));
 	else
-		json_object_set_new(peer, "address", json_string(ip_addr_format(&f->peers[i], text)));
+		json_object_set_new(peer, "address", json_string(IP_ADDR_TEXT(&f->peers[i])));
 	set_number(peer, "as", f->peer_as[f->n_peer_as > 1 ? i : 0]);
 	if (f->password[0] != '\0')
 		json_object_set_new(peer, "password", json_string(f->password));

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/fabric_precheck.h"
 
+#include "common/model/value_text.h"
 #include "manager/clients/cli/site/choice.h"
 #include "manager/clients/cli/site/pci_uplink.h"
 
@@ -50,7 +51,6 @@ static const struct machine_address *find_needed_address(const struct machine_ne
 
 static int check_nic(const char *name, const struct machine_link *link, const struct site_facts *f, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct machine_address *a = choice_find_address(&f->network, name, &f->fabric.login);
 	if (a == nullptr)
 		a = find_needed_address(&f->network, name);
@@ -60,7 +60,7 @@ static int check_nic(const char *name, const struct machine_link *link, const st
 		return error_set(err, ERR_CONFLICT,
 		                 "--uplink: %s has the address %s, and Ananta would cut off any login there. Name a NIC "
 		                 "without an address, or share this one with --interface",
-		                 name, ip_addr_format(&a->prefix.addr, text));
+		                 name, IP_ADDR_TEXT(&a->prefix.addr));
 	if (link->upper[0] != '\0')
 		return error_set(err, ERR_CONFLICT, "--uplink: %s carries the interface %s, which Ananta would cut off", name,
 		                 link->upper);

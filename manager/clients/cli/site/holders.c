@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/pki/revocation_commands.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/rpc/access_client.h"
@@ -168,10 +169,9 @@ enum status holders_wait(struct cli *cli, struct holders *h, uint64_t generation
 
 json_t *holders_list_unreachable(const struct holders *h)
 {
-	char who[IDENTITY_TEXT_BYTES];
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < h->n; i++)
 		if (h->items[i].is_unreachable)
-			json_array_append_new(list, json_string(identity_format(&h->items[i].who, who)));
+			json_array_append_new(list, json_string(IDENTITY_TEXT(&h->items[i].who)));
 	return list;
 }

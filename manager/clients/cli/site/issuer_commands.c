@@ -1,6 +1,7 @@
 // anantactl pki issuers and pki rotate: the issuers that the cluster accepts, and their replacement.
 #include <string.h>
 
+#include "common/tls/certificate_text.h"
 #include "manager/clients/cli/shell/consent.h"
 #include "manager/clients/cli/site/rotation.h"
 #include "manager/clients/cli/shell/shared_rows.h"
@@ -8,12 +9,11 @@
 static void add_row(json_t *rows, const struct manager_issuers *m, const char *kind, const char *state,
                     const char *fingerprint, const struct certificate *c)
 {
-	char name[CERTIFICATE_NAME_BYTES];
 	json_array_append_new(rows,
 	                      json_pack("{s:I, s:s, s:s, s:s?, s:s?, s:o}", "manager", (json_int_t)m->info.id, "kind", kind,
 	                                "state", state, "fingerprint", fingerprint[0] != '\0' ? fingerprint : nullptr,
-	                                "subject", c != nullptr ? certificate_format_name(c->subject, name) : nullptr,
-	                                "until", c != nullptr ? json_from_time(c->until_s * 1000) : json_null()));
+	                                "subject", c != nullptr ? CERTIFICATE_NAME_TEXT(c->subject) : nullptr, "until",
+	                                c != nullptr ? json_from_time(c->until_s * 1000) : json_null()));
 }
 
 static void add_rows(json_t *rows, const struct manager_issuers *m)

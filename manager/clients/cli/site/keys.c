@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/tls/ca_renewal.h"
+#include "common/tls/certificate_text.h"
 #include "manager/clients/cli/site/site.h"
 
 static struct pki_validity valid_for(uint64_t days)
@@ -16,8 +17,7 @@ static struct pki_validity valid_for(uint64_t days)
 
 static const char *name_of_today(const char *what, char *buf)
 {
-	char day[CERTIFICATE_TIME_BYTES];
-	text_format(buf, NAME_BYTES, "Ananta %s of %s", what, certificate_format_day((uint64_t)time(nullptr), day));
+	text_format(buf, NAME_BYTES, "Ananta %s of %s", what, CERTIFICATE_DAY_TEXT((uint64_t)time(nullptr)));
 	return buf;
 }
 
@@ -127,7 +127,6 @@ static int read_authorities(char **ret_text, struct error *err)
 // The machines of a site that has replaced its issuer refuse any issuer with an earlier date.
 static int check_not_backdated(const char *issuer_text, struct error *err)
 {
-	char day[CERTIFICATE_TIME_BYTES];
 	struct certificate issuer;
 	struct issuer_list list = {};
 	char *authorities = nullptr;
@@ -140,7 +139,7 @@ static int check_not_backdated(const char *issuer_text, struct error *err)
 	if (code != 0 || list.current.from_s == 0 || issuer.from_s <= (uint64_t)time(nullptr))
 		return code;
 	return error_set(err, ERR_CONFLICT, "`pki rotate` made it on %s, so this machine's clock is probably behind",
-	                 certificate_format_day(issuer.from_s, day));
+	                 CERTIFICATE_DAY_TEXT(issuer.from_s));
 }
 
 static int sign_renewal(const char *kept_dir, char **ret_chain, struct error *err)

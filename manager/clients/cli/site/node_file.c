@@ -6,6 +6,7 @@
 
 #include "common/io/json/json_reader.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/cli/site/configs.h"
 #include "manager/clients/cli/site/system.h"
@@ -15,7 +16,6 @@ enum { FILE_BYTES = 1 << 16, HOST_RESTART_S = 30 };
 // Without IPv4, the last four bytes of the node's address serve as BGP's identifier.
 static void add_router_id(json_t *config)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_prefix own;
 	json_t *bgp = json_object_get(config, "bgp");
 	const char *address = json_string_value(json_object_get(config, "address"));
@@ -24,7 +24,7 @@ static void add_router_id(json_t *config)
 	if (typed_prefix_parse_any(address, &own, nullptr) != 0 || ip_addr_is_v4(&own.addr))
 		return;
 	const struct ip_addr id = ip_addr_from_v4(load32(own.addr.bytes + sizeof own.addr.bytes - sizeof(be32)));
-	json_object_set_new(bgp, "router_id", json_string(ip_addr_format(&id, text)));
+	json_object_set_new(bgp, "router_id", json_string(IP_ADDR_TEXT(&id)));
 }
 
 // A host's routes outlive its programs, even if the site's hosts.graceful_restart is off.

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/plan.h"
 
+#include "common/model/value_text.h"
 #include "manager/clients/cli/site/choice.h"
 #include "manager/clients/cli/site/fabric_precheck.h"
 #include "manager/clients/cli/site/pci_uplink.h"
@@ -58,13 +59,12 @@ static bool may_be_clone(const struct site_facts *f)
 
 static int check_not_clone(const struct site_facts *f, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (site_certified_roles(f) == 0 || has_own_address(f) || !may_be_clone(f))
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "this machine has the files of %s, but no longer has its address %s. If it is a clone, run "
 	                 "`anantactl reset` first: that deletes only the copied files, and leaves the original alone",
-	                 f->site.name, ip_addr_format(&site_address(&f->site, false)->addr, text));
+	                 f->site.name, IP_ADDR_TEXT(&site_address(&f->site, false)->addr));
 }
 
 static void warn_of_other_origin(const struct site_facts *f, struct site_plan *p)
@@ -166,7 +166,6 @@ static bool range_has(const struct addr_range *range, const struct ip_addr *addr
 static int check_pool(const struct site_request *r, const struct machine_network *n, struct site_plan *p,
                       struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	const struct ip_prefix *missed = nullptr;
 	for (const struct addr_range *range = r->ranges; range < r->ranges + r->n_ranges; range++) {
 		const bool is_ip6 = !ip_addr_is_v4(&range->first);
@@ -179,16 +178,16 @@ static int check_pool(const struct site_request *r, const struct machine_network
 			                 p->site.interface);
 		if (range_has(range, &own->prefix.addr))
 			return error_set(err, ERR_INVALID, "--pool: contains this machine's address %s; give only unused addresses",
-			                 ip_addr_format(&own->prefix.addr, text));
+			                 IP_ADDR_TEXT(&own->prefix.addr));
 		if (range_has(range, &n->routes[is_ip6].gateway))
 			return error_set(err, ERR_INVALID, "--pool: contains the gateway %s; give only unused addresses",
-			                 ip_addr_format(&n->routes[is_ip6].gateway, text));
+			                 IP_ADDR_TEXT(&n->routes[is_ip6].gateway));
 		const struct addr_range subnet = addr_range_of_prefix(&own->prefix);
 		if (!is_ip6 && (range_has(range, &subnet.first) || range_has(range, &subnet.last)))
 			return error_set(
 				err, ERR_INVALID,
 				"--pool: contains the network or broadcast address of %s; give a range FIRST-LAST without it",
-				ip_prefix_format(&own->prefix, text));
+				IP_PREFIX_TEXT(&own->prefix));
 		if (!ip_prefix_contains(&own->prefix, &range->first) || !ip_prefix_contains(&own->prefix, &range->last))
 			missed = &own->prefix;
 	}
@@ -197,7 +196,7 @@ static int check_pool(const struct site_request *r, const struct machine_network
 			p,
 			"the pool is not within the subnet of %s, so no mux can answer for its VIPs. Choose addresses of that "
 			"subnet, or add routing: docs/guides/segment.md",
-			ip_prefix_format(missed, text));
+			IP_PREFIX_TEXT(missed));
 	return 0;
 }
 
@@ -241,11 +240,10 @@ static void plan_founder_files(const struct site_request *r, const struct site_f
 // A manager's configuration comes from the managers' answer, so it belongs to the enrolment.
 static void plan_joiner_files(const struct site_facts *f, unsigned roles, struct site_plan *p)
 {
-	char names[JOIN_ROLES_TEXT_BYTES];
 	const unsigned missing = roles & p->site.pending;
 	if (missing != 0)
 		site_plan_add(p, STEP_ENROL, missing, "create keys, and use the token to get certificates for: %s",
-		              join_roles_format(missing, names));
+		              JOIN_ROLES_TEXT(missing));
 	SITE_EACH_ROLE (role, f->is_pod && f->has_issuer ? roles & ~missing : 0)
 		if (f->roles[role].is_expired)
 			site_plan_add(p, STEP_CERTIFICATE, 1u << role, "create a key and a certificate in %s",
@@ -309,11 +307,10 @@ static void plan_join_through_uplink(const struct site_facts *f, struct site_pla
 // The gateway comes last, so the site forwards even if it fails. A gateway that a token has granted is listed already.
 static void plan_gateway(const struct site_request *r, const struct site_facts *f, struct site_plan *p)
 {
-	char url[JOIN_GATEWAY_TEXT_BYTES];
 	const bool is_own = r->verb == SITE_JOIN && ((p->site.pending | site_certified_roles(f)) & GATEWAY) == 0;
 	if (is_own || (r->verb == SITE_INIT && !f->site.is_gateway_listed))
 		site_plan_add(p, STEP_LIST_GATEWAY, GATEWAY, "tell the managers that the console is at %s",
-		              site_gateway_url(&p->site, url));
+		              SITE_GATEWAY_URL_TEXT(&p->site));
 	if (is_own)
 		site_plan_add(p, STEP_CERTIFICATE, GATEWAY, "create a key and a certificate in %s",
 		              site_roles[JOIN_GATEWAY].tls_dir);
@@ -383,7 +380,6 @@ static int choose_prefixes(const struct fabric *wanted, const struct site_facts 
 
 int site_plan_identify(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	*s = f->site;
 	s->gateway_port = choice_gateway_port(r, f);
 	if (check_system(f, err) != 0 || check_record(r, f, err) != 0)
@@ -391,7 +387,7 @@ int site_plan_identify(const struct site_request *r, const struct site_facts *f,
 	const bool is_dedicated = r->fabric.n_uplinks > 0 || site_is_dedicated(s);
 	if (r->verb == SITE_JOIN && !is_dedicated && ip_addr_is_unspecified(&f->source))
 		return error_set(err, ERR_UNAVAILABLE, "this machine has no route to the manager %s",
-		                 ip_addr_format(&r->manager, text));
+		                 IP_ADDR_TEXT(&r->manager));
 	const bool is_new = site_certified_roles(f) == 0;
 	if (is_new)
 		*s = (struct site){ .stage = SITE_BEGUN, .is_founder = r->verb == SITE_INIT, .gateway_port = s->gateway_port };

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/resolver_setting.h"
 
 #include "common/base/memory.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/doctor/network.h"
 
 // A machine sends to one of its addresses from that address, unless it is a secondary one.
@@ -28,10 +29,8 @@ struct resolver_addresses resolver_setting_find_own(const struct cluster_setting
 
 json_t *resolver_setting_make_args(const struct resolver_addresses *list, char sign, bool is_dry_run)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	json_t *items = json_array();
 	for (uint32_t i = 0; i < list->n; i++)
-		json_array_append_new(items,
-		                      json_sprintf("networks.resolvers%c=%s", sign, ip_addr_format(&list->items[i], text)));
+		json_array_append_new(items, json_sprintf("networks.resolvers%c=%s", sign, IP_ADDR_TEXT(&list->items[i])));
 	return json_pack("{s:o, s:b}", "assignments", items, "dry_run", (int)is_dry_run);
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/tls/certificate_text.h"
 #include "manager/clients/cli/shell/ack_wait.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/site/keys.h"
@@ -204,7 +205,6 @@ static bool stays(const struct rotation *r, const struct certificate *ca)
 // Each CA is named at the first manager that has it.
 static void print_dropped_cas(const struct rotation *r)
 {
-	char name[CERTIFICATE_NAME_BYTES];
 	struct certificate ca;
 	for (const struct manager_issuers *m = r->managers; m < r->managers + r->n_managers; m++)
 		for (const char *rest = m->authorities; certificate_next(&rest, &ca);) {
@@ -213,7 +213,7 @@ static void print_dropped_cas(const struct rotation *r)
 				first++;
 			if (first == m && !stays(r, &ca))
 				fprintf(stderr, "The CA \"%s\" (%.16s) is dropped, with all that it has signed.\n",
-				        certificate_format_name(ca.subject, name), ca.fingerprint);
+				        CERTIFICATE_NAME_TEXT(ca.subject), ca.fingerprint);
 		}
 }
 

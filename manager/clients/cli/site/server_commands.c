@@ -4,6 +4,7 @@
 
 #include "common/model/node_state.h"
 #include "common/model/objects/machine.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/access/token_commands.h"
 #include "manager/clients/cli/site/expel.h"
@@ -52,13 +53,12 @@ static enum status check_lost(struct cli *cli, const char *operand, const struct
 // They belong to the attached address, and end with it.
 static enum status warn_of_policies(struct cli *cli, const struct lost_server *lost)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const enum status status = cli_query_more(cli, query_name(OBJECT_DIP, QUERY_HOST, lost->name, WITH_POLICY));
 	for (int i = 0; status == STATUS_DONE && i < 2; i++)
 		if (store_lookup_policy(&cli->state, &lost->addrs[i]) != nullptr)
 			cli_complain("warning: the tenant, security groups and limits of %s are deleted with it; give them to its "
 			             "successor with `anantactl dip set`",
-			             ip_addr_format(&lost->addrs[i], text));
+			             IP_ADDR_TEXT(&lost->addrs[i]));
 	return status;
 }
 

@@ -11,6 +11,7 @@
 #include "common/io/rpc/manager_list.h"
 #include "common/io/os/pod.h"
 #include "common/model/node_state.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/site/bird_unit.h"
 #include "manager/clients/cli/site/cluster.h"
@@ -133,7 +134,6 @@ static int check_mux(const struct site *s, struct error *why)
 
 static int check_agent(const struct site *s, struct error *why)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct message reply;
 	if (site_cluster_ask_agent(&reply, why) != 0)
 		return why->code;
@@ -145,7 +145,7 @@ static int check_agent(const struct site *s, struct error *why)
 			if (ip_addr_equal(&reply.status.dips[i].dip, &own->prefix.addr))
 				state = reply.status.dips[i].state;
 		if (own->is_set && strcmp(state, "attached") != 0)
-			error_set(why, ERR_UNAVAILABLE, "the DIP %s is %s", ip_addr_format(&own->prefix.addr, text), state);
+			error_set(why, ERR_UNAVAILABLE, "the DIP %s is %s", IP_ADDR_TEXT(&own->prefix.addr), state);
 	}
 	message_fini(&reply);
 	if (why->code != 0 || !system_is_used(SITE_OPERATOR_DIR))

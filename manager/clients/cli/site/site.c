@@ -2,6 +2,7 @@
 
 #include "common/io/json/json_reader.h"
 #include "common/model/typed_addr.h"
+#include "common/model/value_text.h"
 #include "manager/audit/object_json.h"
 
 #define ROLE(name, state_dir, identity, tap)                                                                \
@@ -60,13 +61,11 @@ static json_t *roles_json(unsigned roles)
 
 json_t *site_summary(const struct site *s)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
 	json_t *document =
 		json_pack("{s:s, s:o, s:s}", "name", s->name, "roles", roles_json(s->roles), "interface", s->interface);
 	for (int i = 0; i < 2; i++)
 		if (s->addresses[i].is_set)
-			json_object_set_new(document, address_fields[i],
-			                    json_string(ip_prefix_format(&s->addresses[i].prefix, text)));
+			json_object_set_new(document, address_fields[i], json_string(IP_PREFIX_TEXT(&s->addresses[i].prefix)));
 	if (site_is_dedicated(s))
 		json_object_set_new(document, "uplinks",
 		                    json_pack("[s, s*]", s->uplinks[0], s->uplinks[1][0] != '\0' ? s->uplinks[1] : nullptr));

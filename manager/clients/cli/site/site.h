@@ -97,6 +97,7 @@ struct join_machine site_machine(const struct site *s);
 
 // Writes the URL of this machine's gateway into `buf`, which has JOIN_GATEWAY_TEXT_BYTES.
 const char *site_gateway_url(const struct site *s, char *buf);
+#define SITE_GATEWAY_URL_TEXT(s) site_gateway_url(s, (char[JOIN_GATEWAY_TEXT_BYTES]){})
 
 // Returns the machine's name, roles, interface and addresses as JSON.
 json_t *site_summary(const struct site *s);

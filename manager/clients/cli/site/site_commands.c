@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/model/value_text.h"
 #include "manager/clients/cli/routers/password_options.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/cli/shell/consent.h"
@@ -50,11 +51,9 @@ static void print_bgp(const struct fabric *f, FILE *out)
 
 static void print_plan(const struct site_plan *p, const struct fabric *fabric, FILE *out)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
-	char roles[JOIN_ROLES_TEXT_BYTES];
 	if (p->site.stage == SITE_ABSENT)
 		return;
-	fprintf(out, "machine    %s\nroles      %s\ninterface  %s", p->site.name, join_roles_format(p->site.roles, roles),
+	fprintf(out, "machine    %s\nroles      %s\ninterface  %s", p->site.name, JOIN_ROLES_TEXT(p->site.roles),
 	        cli_shown(p->site.interface));
 	if (p->site.uplinks[1][0] != '\0')
 		fprintf(out, " and %s", cli_shown(p->site.uplinks[1]));
@@ -62,9 +61,9 @@ static void print_plan(const struct site_plan *p, const struct fabric *fabric, F
 		fputs(" (dedicated)", out);
 	for (int i = 0; i < 2; i++)
 		if (p->site.addresses[i].is_set)
-			fprintf(out, ", %s", ip_prefix_format(&p->site.addresses[i].prefix, text));
+			fprintf(out, ", %s", IP_PREFIX_TEXT(&p->site.addresses[i].prefix));
 	for (uint32_t i = 0; i < p->site.n_prefixes; i++)
-		fprintf(out, "%s%s", i == 0 ? "\nprefixes   " : ", ", ip_prefix_format(&p->site.prefixes[i], text));
+		fprintf(out, "%s%s", i == 0 ? "\nprefixes   " : ", ", IP_PREFIX_TEXT(&p->site.prefixes[i]));
 	print_bgp(fabric, out);
 	fputs(site_plan_has_changes(p) ? "\n\nThis will:\n" : "\n\nNothing needs to change.\n", out);
 	for (uint32_t i = 0; i < p->n_steps; i++)
@@ -121,11 +120,10 @@ static void list_next(const struct site_run *run, json_t *next)
 
 static void print_console(const struct site *s)
 {
-	char url[JOIN_GATEWAY_TEXT_BYTES];
 	printf("\nThe console and the HTTP API are at %s\n"
 	       "Browsers and `curl --cacert` trust it with a copy of %s/ca.crt. For a link that signs in, run%s:\n"
 	       "  anantactl console\n",
-	       site_gateway_url(s, url), site_roles[JOIN_GATEWAY].tls_dir,
+	       SITE_GATEWAY_URL_TEXT(s), site_roles[JOIN_GATEWAY].tls_dir,
 	       join_roles_have(s->roles, JOIN_MANAGER) ? "" : " on a manager");
 }
 
@@ -274,9 +272,8 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 		if (!run->facts->is_pod)
 			warn_if_context_is_hidden(report);
 		list_next(run, json_object_get(report, "next"));
-		char url[JOIN_GATEWAY_TEXT_BYTES];
 		if (join_roles_have(run->site.roles, JOIN_GATEWAY))
-			json_object_set_new(report, "console", json_string(site_gateway_url(&run->site, url)));
+			json_object_set_new(report, "console", json_string(SITE_GATEWAY_URL_TEXT(&run->site)));
 	}
 	return STATUS_DONE;
 }

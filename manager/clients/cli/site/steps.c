@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/tls/certificate_text.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/site/bird_unit.h"
@@ -191,10 +192,9 @@ static int make_pool(struct site_run *run, struct error *err)
 
 static int list_gateway(struct site_run *run, struct error *err)
 {
-	char url[JOIN_GATEWAY_TEXT_BYTES];
 	struct http_gateway g = {};
 	text_copy(g.name, sizeof g.name, run->site.name);
-	if (gateway_url_parse(site_gateway_url(&run->site, url), g.url, err) != 0)
+	if (gateway_url_parse(SITE_GATEWAY_URL_TEXT(&run->site), g.url, err) != 0)
 		return err->code;
 	if (site_cluster_send(&(struct change){ .key = object_key_of(OBJECT_GATEWAY, &g), .gateway = &g }, err) != 0)
 		return err->code;
@@ -206,12 +206,10 @@ static int list_gateway(struct site_run *run, struct error *err)
 
 static int make_backup_dir(struct site_run *run, struct error *err)
 {
-	char day[CERTIFICATE_TIME_BYTES];
 	char dir[sizeof run->backup_dir];
 	if (run->backup_dir[0] != '\0')
 		return 0;
-	text_format(dir, sizeof dir, SITE_BACKUPS_DIR "/ananta-%s-XXXXXX",
-	            certificate_format_day((uint64_t)time(nullptr), day));
+	text_format(dir, sizeof dir, SITE_BACKUPS_DIR "/ananta-%s-XXXXXX", CERTIFICATE_DAY_TEXT((uint64_t)time(nullptr)));
 	if (system_make_dir(SITE_BACKUPS_DIR, 0755, err) != 0)
 		return err->code;
 	if (mkdtemp(dir) == nullptr)

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/model/value_text.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
@@ -52,7 +53,6 @@ static int check_prospects(const struct cli *cli, const struct ip_addr *vip, str
 {
 	const struct node_list *muxes = &cli->nodes;
 	const struct vip_config *config = store_lookup_vip(&cli->state, vip);
-	char addr[IP_ADDR_TEXT_BYTES];
 	bool is_possible = muxes->n == 0;
 	for (uint32_t i = 0; i < muxes->n; i++) {
 		const struct node_status *mux = &muxes->items[i];
@@ -62,7 +62,7 @@ static int check_prospects(const struct cli *cli, const struct ip_addr *vip, str
 			return error_set(err, ERR_UNAVAILABLE, "%s. Delete the VIP, and create it with another --address",
 			                 conflict->cause);
 	}
-	return is_possible ? 0 : error_set(err, ERR_UNAVAILABLE, "no mux can announce %s", ip_addr_format(vip, addr));
+	return is_possible ? 0 : error_set(err, ERR_UNAVAILABLE, "no mux can announce %s", IP_ADDR_TEXT(vip));
 }
 
 // Reads the VIP into cli->state, and says what is still missing, or NULL.
@@ -137,7 +137,6 @@ static enum status report_failed_wait(struct error *err)
 // Warns of each faulty DIP, and of the standbys of an endpoint that no DIP serves.
 static void warn_of_servers(const struct store *state, const struct vip_config *vip, json_t *warnings)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	char text[DIP_HEALTH_TEXT_BYTES];
 	const char *repair = nullptr;
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
@@ -147,7 +146,7 @@ static void warn_of_servers(const struct store *state, const struct vip_config *
 			if (h.is_standby && !endpoint_is_down(&v))
 				continue;
 			if (h.unhealthy != nullptr || h.gone != nullptr || h.closed != nullptr)
-				json_array_append_new(warnings, json_sprintf("%s: %s", ip_addr_format(&e->dips[i].dip, addr),
+				json_array_append_new(warnings, json_sprintf("%s: %s", IP_ADDR_TEXT(&e->dips[i].dip),
 				                                             dip_health_format(&h, false, text)));
 			if (h.is_standby && repair == nullptr)
 				repair = DIP_HEALTH_STANDBY_REPAIR;

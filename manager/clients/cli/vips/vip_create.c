@@ -73,9 +73,8 @@ static int bind_arguments(struct cli *cli, struct error *err)
 // False: the error is about no option that was given.
 static bool name_option(const struct cli *cli, struct error *err)
 {
-	char argument[PARAMETER_USAGE_BYTES];
 	EACH_PARAMETER (p, cli->command->options) {
-		if (options_has(cli->options, p->name) && strcmp(err->field, parameter_argument(p, argument)) == 0) {
+		if (options_has(cli->options, p->name) && strcmp(err->field, PARAMETER_ARGUMENT_TEXT(p)) == 0) {
 			error_rename_field(err, p->name);
 			return true;
 		}

@@ -161,7 +161,6 @@ bool sign_on_read_claim(struct sign_on_claim *claim, const char *user, const cha
                         struct problem *p)
 {
 	const struct sign_on_config *config = claim->config;
-	char shown[PERSON_SHOWN_BYTES];
 	if (claim->proxy_secret[0] == '\0')
 		return refuse(p, 401, "the proxy's token is mistyped or cut");
 	// A second line of the field, which a caller may have sent, shows as a comma.
@@ -172,7 +171,7 @@ bool sign_on_read_claim(struct sign_on_claim *claim, const char *user, const cha
 	claim->rule = find_rule(config, groups);
 	if (claim->rule == nullptr)
 		return refuse(p, 403, "%s is in no group that has a role here; the proxy reports %s%.200s",
-		              person_format(claim->person, shown), groups != nullptr ? "the groups " : "no ",
+		              PERSON_TEXT(claim->person), groups != nullptr ? "the groups " : "no ",
 		              groups != nullptr ? groups : config->groups_header);
 	format_name(claim->person, claim->name);
 	derive_secret(claim, now_s);

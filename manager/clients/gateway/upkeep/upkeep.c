@@ -6,6 +6,7 @@
 #include "common/io/os/log.h"
 #include "common/io/rpc/manager_link.h"
 #include "common/io/rpc/manager_list.h"
+#include "common/tls/certificate_text.h"
 #include "common/tls/pki.h"
 
 // A replacement of the issuer waits for two rounds, so the longest pause is short.
@@ -78,12 +79,11 @@ static struct upkeep_managers save_managers(struct upkeep *u, const struct join_
 
 static void take_reply(struct upkeep *u, const struct join_reply *reply, struct error *err)
 {
-	char until[CERTIFICATE_TIME_BYTES];
 	const struct credentials_pem pem = { reply->authorities, reply->chains[JOIN_GATEWAY], u->request.key };
 	const struct upkeep_managers managers = save_managers(u, reply);
 	if (pem.certificate != nullptr && credentials_install(u->credentials, &pem, err) == 0)
 		log_info("certificate-renewed", "until=\"%s\"",
-		         certificate_format_time(credentials_certificate(u->credentials)->until_s, until));
+		         CERTIFICATE_TIME_TEXT(credentials_certificate(u->credentials)->until_s));
 	if (memcmp(&managers, &u->told, sizeof managers) == 0 &&
 	    credentials_generation(u->credentials) == u->told_generation)
 		return;

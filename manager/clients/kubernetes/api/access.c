@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/input_file.h"
 
@@ -35,9 +36,7 @@ static int refresh_credential(struct kube_credential *c, enum kube_credential_ki
 {
 	char *text;
 	size_t n;
-	const int code = input_file_read_text(c->path, KUBE_FILE_BYTES_MAX, &text, &n, err);
-	if (code != 0)
-		return code;
+	TRY(input_file_read_text(c->path, KUBE_FILE_BYTES_MAX, &text, &n, err));
 	if (kube_credential_tidy(kind, text, err) != 0) {
 		memory_free(text);
 		(void)error_prefix(err, "%s: ", c->path);

@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/utc.h"
+#include "common/io/os/utc_text.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/api/process_name.h"
 #include "manager/clients/kubernetes/core/watch/election.h"
@@ -120,10 +122,9 @@ static void on_reply(const struct kube_reply *reply, void *user)
 // The times are for people. But each write must differ from the last, or the server keeps the version.
 static json_t *changed_fields(const struct kube_lease *l, enum kube_move move)
 {
-	char seconds[UTC_TEXT_BYTES];
 	char stamp[UTC_TEXT_BYTES];
 	const uint64_t us = clock_us(CLOCK_REALTIME);
-	text_format(stamp, sizeof stamp, "%.19s.%06uZ", utc_format(us / 1000, seconds), (unsigned)(us % 1000000));
+	text_format(stamp, sizeof stamp, "%.19s.%06uZ", UTC_TEXT(us / 1000), (unsigned)(us % 1000000));
 	const bool is_new = l->election.record.holder != KUBE_HOLDER_SELF;
 	const uint64_t n_transitions =
 		json_integer_value(json_object_get(json_object_get(l->object, "spec"), "leaseTransitions"));
@@ -182,10 +183,7 @@ int kube_lease_create(struct kube_client *client, const struct kube_lease_config
                       struct error *err)
 {
 	struct kube_lease draft = { .client = client, .on_change = config->on_change, .user = config->user };
-	const int code =
-		kube_election_init(&draft.election, config->duration_ms, config->renew_deadline_ms, config->retry_ms, err);
-	if (code != 0)
-		return code;
+	TRY(kube_election_init(&draft.election, config->duration_ms, config->renew_deadline_ms, config->retry_ms, err));
 	text_format(draft.collection, PATH_BYTES, "/apis/coordination.k8s.io/v1/namespaces/%s/leases", config->namespace);
 	if (!text_format(draft.path, PATH_BYTES, "%s/%s", draft.collection, config->name))
 		return error_set(err, ERR_INVALID, "the Lease's name is too long");

@@ -8,6 +8,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
 #include "common/io/node/reload.h"
+#include "common/model/value_text.h"
 #include "manager/clients/kubernetes/api/access.h"
 #include "manager/clients/kubernetes/controller/controller.h"
 #include "manager/clients/kubernetes/egress/egress.h"
@@ -96,14 +97,13 @@ static struct identity read_identity(const struct kube_config *config)
 
 static int read_config(const char *path, struct kube_config *config, struct error *err)
 {
-	char text[IDENTITY_TEXT_BYTES];
 	if (kube_config_read_file(path, config, err) != 0)
 		return err->code;
 	const struct identity who = read_identity(config);
 	if (who.role == IDENTITY_TENANT)
 		return 0;
 	return error_set(err, ERR_INVALID, "%s: tls: the controller needs a tenant's certificate, but %s has that of %s",
-	                 path, config->tls_dir, identity_format(&who, text));
+	                 path, config->tls_dir, IDENTITY_TEXT(&who));
 }
 
 static int check(const struct kube_config *config)

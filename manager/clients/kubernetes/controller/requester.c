@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 
 static void read_version(struct requester *r);
 
@@ -113,13 +114,11 @@ static void on_guarded_read(const struct error *err, void *user)
 {
 	struct requester *r = user;
 	struct error taken;
-	char addr[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; err == nullptr && i < r->found.n; i++) {
 		const struct vip_config *vip = r->found.items[i].vip;
 		if (strcmp(vip->owner, r->context->config.mapping.owner) == 0)
 			continue;
-		error_set(&taken, ERR_CONFLICT, "owner: VIP %s does not belong to this cluster",
-		          ip_addr_format(&vip->vip, addr));
+		error_set(&taken, ERR_CONFLICT, "owner: VIP %s does not belong to this cluster", IP_ADDR_TEXT(&vip->vip));
 		err = &taken;
 	}
 	if (err == nullptr)

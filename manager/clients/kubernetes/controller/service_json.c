@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/os/utc.h"
+#include "common/model/value_text.h"
 #include "manager/clients/kubernetes/core/objects/objects.h"
 
 #define COMPONENT "ananta-kubernetes"
@@ -19,11 +20,10 @@ static json_t *make_metadata(const struct kube_write *w)
 
 static json_t *make_ingress(const struct kube_write *w)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < w->n_addrs; i++) {
 		json_t *entry =
-			json_pack("{s:s, s:s}", "ip", ip_addr_format(&w->addrs[i], addr), "ipMode", w->is_proxy ? "Proxy" : "VIP");
+			json_pack("{s:s, s:s}", "ip", IP_ADDR_TEXT(&w->addrs[i]), "ipMode", w->is_proxy ? "Proxy" : "VIP");
 		if (json_array_append_new(list, entry) != 0) {
 			json_decref(list);
 			return nullptr;

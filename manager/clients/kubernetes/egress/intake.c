@@ -1,5 +1,6 @@
 #include "manager/clients/kubernetes/egress/intake.h"
 
+#include "common/base/scope.h"
 #include "common/io/os/utc.h"
 #include "manager/clients/kubernetes/decode/decode.h"
 #include "manager/clients/kubernetes/decode/reader.h"
@@ -44,9 +45,7 @@ static int put_pod(struct egress_facts *f, const json_t *object, struct error *e
 {
 	struct kube_reader r = {};
 	struct egress_pod pod = {};
-	const int code = kube_meta_decode(object, &pod.meta, err);
-	if (code != 0)
-		return code;
+	TRY(kube_meta_decode(object, &pod.meta, err));
 	const json_t *spec = kube_read(&r, object, "spec", JSON_OBJECT);
 	const json_t *status = kube_read(&r, object, "status", JSON_OBJECT);
 	const json_t *addrs = kube_read(&r, status, "podIPs", JSON_ARRAY);

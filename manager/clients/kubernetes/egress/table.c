@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/io/os/child.h"
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 #include "manager/clients/kubernetes/egress/netfilter.h"
 
 enum { NFT_TIMEOUT_MS = 30000, LISTING_BYTES_MAX = 16 << 20 };
@@ -16,14 +17,13 @@ enum { NFT_TIMEOUT_MS = 30000, LISTING_BYTES_MAX = 16 << 20 };
 static void print_family(FILE *to, const struct egress_plan *plan, enum kube_family family)
 {
 	const char *ip = family == KUBE_IPV4 ? "ip" : "ip6";
-	char text[IP_PREFIX_TEXT_BYTES];
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < plan->n_exempt; i++) {
 		if (kube_family_of(&plan->exempt[i].addr) != family)
 			continue;
 		if (n++ == 0)
 			fprintf(to, "%s daddr {\n", ip);
-		fprintf(to, "%s,\n", ip_prefix_format(&plan->exempt[i], text));
+		fprintf(to, "%s,\n", IP_PREFIX_TEXT(&plan->exempt[i]));
 	}
 	fputs(n > 0 ? "} return\n" : "", to);
 	n = 0;
@@ -32,8 +32,8 @@ static void print_family(FILE *to, const struct egress_plan *plan, enum kube_fam
 			continue;
 		if (n++ == 0)
 			fprintf(to, "snat %s to %s saddr map {\n", ip, ip);
-		fprintf(to, "%s : ", ip_addr_format(&plan->rules[i].pod, text));
-		fprintf(to, "%s,\n", ip_addr_format(&plan->rules[i].source, text));
+		fprintf(to, "%s : ", IP_ADDR_TEXT(&plan->rules[i].pod));
+		fprintf(to, "%s,\n", IP_ADDR_TEXT(&plan->rules[i].source));
 	}
 	fputs(n > 0 ? "}\n" : "", to);
 }
@@ -42,7 +42,6 @@ static void print_family(FILE *to, const struct egress_plan *plan, enum kube_fam
 static void print_closed(FILE *to, const struct egress_plan *plan, unsigned family)
 {
 	static const char *const keys[] = { "ip daddr . udp dport", "ip6 daddr . udp dport", "udp dport" };
-	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t n = 0;
 	for (const struct egress_closed_port *c = plan->closed; c < plan->closed + plan->n_closed; c++) {
 		if ((ip_addr_is_unspecified(&c->addr) ? KUBE_FAMILIES : kube_family_of(&c->addr)) != family)
@@ -50,7 +49,7 @@ static void print_closed(FILE *to, const struct egress_plan *plan, unsigned fami
 		if (n++ == 0)
 			fprintf(to, "ct state new ct status & dnat == 0 %s {\n", keys[family]);
 		if (family != KUBE_FAMILIES)
-			fprintf(to, "%s . ", ip_addr_format(&c->addr, text));
+			fprintf(to, "%s . ", IP_ADDR_TEXT(&c->addr));
 		fprintf(to, "%u,\n", c->port);
 	}
 	fputs(n > 0 ? "} reject\n" : "", to);
@@ -70,13 +69,11 @@ static void print_refusals(FILE *to, const struct egress_plan *plan)
 // Host ports and Services are translated at priority -100, so they win.
 static void print_redirects(FILE *to, const struct egress_redirects *redirects, const char *hook)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	char target[IP_ENDPOINT_TEXT_BYTES];
 	fprintf(to, "table inet " EGRESS_TABLE " {\nchain %s {\ntype nat hook %s priority -50\n", hook, hook);
 	for (const struct egress_redirect *r = redirects->items; r < redirects->items + redirects->n; r++) {
 		const char *ip = ip_addr_is_v4(&r->addr) ? "ip" : "ip6";
-		fprintf(to, "%s daddr %s tcp dport %u dnat %s to %s\n", ip, ip_addr_format(&r->addr, text), r->port, ip,
-		        ip_endpoint_format(&r->addr, (uint16_t)r->target, target));
+		fprintf(to, "%s daddr %s tcp dport %u dnat %s to %s\n", ip, IP_ADDR_TEXT(&r->addr), r->port, ip,
+		        IP_ENDPOINT_TEXT(&r->addr, (uint16_t)r->target));
 	}
 	fputs("}\n}\n", to);
 }

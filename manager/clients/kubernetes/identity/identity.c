@@ -8,6 +8,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
+#include "common/tls/certificate_text.h"
 #include "common/tls/credentials_files.h"
 #include "common/tls/issuer.h"
 #include "common/tls/pki.h"
@@ -129,11 +130,10 @@ static void inquire(struct kube_identity *id, void (*on_end)(const struct join_r
 
 static void note_certificate(struct kube_identity *id)
 {
-	char until[CERTIFICATE_TIME_BYTES];
 	id->status.joins += id->pinned != nullptr;
 	id->status.renewals += id->pinned == nullptr;
 	log_info(id->pinned != nullptr ? "joined" : "certificate-renewed", "until=\"%s\"",
-	         certificate_format_time(id->status.until_s, until));
+	         CERTIFICATE_TIME_TEXT(id->status.until_s));
 }
 
 // ---- a directory of certificates ----
@@ -307,13 +307,12 @@ static void on_answer(const struct join_reply *reply, const struct error *failur
 static void read_offer(struct kube_identity *id)
 {
 	char before[KUBE_MANAGERS_TEXT_BYTES];
-	char after[KUBE_MANAGERS_TEXT_BYTES];
 	if (!kube_record_read_token(id->secret, &id->token, &id->mounted.managers) || !pod_is_of_site())
 		return;
 	kube_managers_format(&id->published, before);
 	id->bad_token = (struct error){};
 	id->published = id->mounted.managers;
-	id->must_announce |= strcmp(before, kube_managers_format(&id->published, after)) != 0;
+	id->must_announce |= strcmp(before, KUBE_MANAGERS_TEXT(&id->published)) != 0;
 }
 
 static void on_read(const struct kube_reply *reply, void *user)

@@ -51,14 +51,13 @@ const char *kube_record_text(const json_t *record, const char *key)
 
 void kube_record_update(json_t *record, const struct join_reply *reply, const char *key)
 {
-	char list[KUBE_MANAGERS_TEXT_BYTES];
 	struct kube_managers managers = {};
 	for (uint32_t i = 0; i < reply->n_managers; i++)
 		kube_managers_add(&managers, reply->managers[i].api);
 	json_object_update_new(record, json_pack("{s:s, s:s*, s:s*, s:s*}", KUBE_RECORD_MANAGERS,
-	                                         kube_managers_format(&managers, list), KUBE_RECORD_AUTHORITIES,
-	                                         reply->authorities, KUBE_RECORD_CERTIFICATE, reply->tenant_chain,
-	                                         KUBE_RECORD_KEY, reply->tenant_chain != nullptr ? key : nullptr));
+	                                         KUBE_MANAGERS_TEXT(&managers), KUBE_RECORD_AUTHORITIES, reply->authorities,
+	                                         KUBE_RECORD_CERTIFICATE, reply->tenant_chain, KUBE_RECORD_KEY,
+	                                         reply->tenant_chain != nullptr ? key : nullptr));
 }
 
 int kube_record_open(const json_t *record, const char *tenant, struct credentials **ret_credentials, struct error *err)

@@ -37,3 +37,4 @@ void kube_managers_add(struct kube_managers *managers, const char *address);
 
 // Joins the addresses with commas into `buf`, which has KUBE_MANAGERS_TEXT_BYTES. Returns buf.
 const char *kube_managers_format(const struct kube_managers *managers, char *buf);
+#define KUBE_MANAGERS_TEXT(managers) kube_managers_format(managers, (char[KUBE_MANAGERS_TEXT_BYTES]){})

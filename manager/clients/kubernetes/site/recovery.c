@@ -59,8 +59,7 @@ bool site_is_fenced(const struct site_round *r, const struct replica_view *m)
 
 static int save_fence(struct site_round *r, const struct kube_managers *fenced, struct error *err)
 {
-	char text[KUBE_MANAGERS_TEXT_BYTES];
-	if (json_object_set_new(r->record, "fenced", json_string(kube_managers_format(fenced, text))) != 0)
+	if (json_object_set_new(r->record, "fenced", json_string(KUBE_MANAGERS_TEXT(fenced))) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	return site_save_record(r, err);
 }

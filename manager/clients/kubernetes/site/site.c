@@ -10,6 +10,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
 #include "common/io/os/program.h"
+#include "common/model/value_text.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/pods/usage.h"
 #include "manager/clients/kubernetes/site/round.h"
@@ -165,13 +166,11 @@ static int remove_former(struct site_round *r, struct error *err)
 
 static int give_to_tenant(struct site_round *r, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct node_info *host = store_lookup_host(&r->state, r->own.name);
 	for (int i = 0; i < 2; i++) {
 		const struct ip_addr *addr = i == 0 ? &host->addr : &host->addr6;
 		if (!ip_addr_is_unspecified(addr) &&
-		    site_run(r, SITE_WORDS("dip", "set", ip_addr_format(addr, text), "--tenant", SITE_TENANT), nullptr, err) !=
-		        0)
+		    site_run(r, SITE_WORDS("dip", "set", IP_ADDR_TEXT(addr), "--tenant", SITE_TENANT), nullptr, err) != 0)
 			return err->code;
 	}
 	return 0;

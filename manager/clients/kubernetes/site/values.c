@@ -7,6 +7,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/json/json_reader.h"
 #include "common/io/os/log.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/plan/submit.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/core/site/pool_ranges.h"
@@ -57,13 +58,12 @@ static int read_ranges(struct pool_draft *p, const json_t *texts, struct error *
 
 static void keep_address(struct pool_drafts *d, struct pool_draft *owner, const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	(void)pool_ranges_add(&owner->used, addr);
 	if (!pool_ranges_add(&owner->next, addr))
 		return;
 	if (json_object_get(d->retained, owner->name) == nullptr)
 		json_object_set_new(d->retained, owner->name, json_array());
-	json_array_append_new(json_object_get(d->retained, owner->name), json_string(ip_addr_format(addr, text)));
+	json_array_append_new(json_object_get(d->retained, owner->name), json_string(IP_ADDR_TEXT(addr)));
 	for (struct pool_draft *p = d->items; p < d->items + d->n; p++)
 		if (p != owner)
 			pool_ranges_remove(&p->next, addr);

@@ -6,6 +6,7 @@
 #include "common/base/text.h"
 #include "common/model/fields.h"
 #include "common/model/typed_port.h"
+#include "common/model/value_text.h"
 
 static int set_text(json_t *object, const char *key, const char *text, struct error *err)
 {
@@ -17,8 +18,7 @@ static int set_text(json_t *object, const char *key, const char *text, struct er
 // Does the host of a probe's URL stand for the server that is probed?
 static bool is_server_itself(const json_t *servers, const struct typed_host *host)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	if (json_object_get(servers, host->has_addr ? ip_addr_format(&host->addr, text) : host->name) != nullptr)
+	if (json_object_get(servers, host->has_addr ? IP_ADDR_TEXT(&host->addr) : host->name) != nullptr)
 		return true;
 	if (host->has_addr)
 		return !ip_addr_is_usable(&host->addr); // 127.0.0.1, ::1 or 0.0.0.0
@@ -67,13 +67,12 @@ static int set_probe(const char *text, const json_t *servers, json_t *endpoint, 
 	if (strcmp(text, "none") == 0)
 		return 0;
 	char type[32];
-	char words[FIELD_WORDS_BYTES];
 	const char *suffix = text + strcspn(text, ":/");
 	text_format(type, sizeof type, "%.*s", (int)(suffix - text), text);
 	const struct field_word *word = field_word_parse(probe_type_words, type);
 	if (word == nullptr)
-		return error_set(err, ERR_INVALID, "must be \"none\", %s, got \"%.40s\"",
-		                 field_words_format(probe_type_words, words), text);
+		return error_set(err, ERR_INVALID, "must be \"none\", %s, got \"%.40s\"", FIELD_WORDS_TEXT(probe_type_words),
+		                 text);
 	json_t *probe = json_pack("{s:s}", "type", word->text);
 	const int code = strncmp(suffix, "://", 3) == 0 ? read_probe_url(text, servers, probe, err)
 	                                                : read_probe_suffix(suffix, probe, err);

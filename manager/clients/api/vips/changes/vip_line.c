@@ -7,6 +7,7 @@
 #include "common/model/qualified_name.h"
 #include "common/model/traffic.h"
 #include "common/model/typed_port.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/vips/changes/probe_text.h"
 #include "manager/clients/api/plan/holder_fields.h"
 #include "manager/clients/api/plan/edit.h"
@@ -218,13 +219,11 @@ static void copy_balancing(const struct parser *p)
 // Without PORT:TARGET, a comma belongs to the probe's path.
 static int take_probes(struct vip_line *line, const char *text, struct error *err)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	json_t *servers = json_object();
 	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		struct vm_name vm;
 		if (!s->is_for_snat)
-			json_object_set_new(servers, vm_name_parse(s->name, &vm) ? vm.name : ip_addr_format(&s->addr, addr),
-			                    json_true());
+			json_object_set_new(servers, vm_name_parse(s->name, &vm) ? vm.name : IP_ADDR_TEXT(&s->addr), json_true());
 	}
 	const int code = probe_text_parse(text, line->has_targets, servers, endpoints_of(line), err);
 	json_decref(servers);
@@ -302,16 +301,15 @@ void vip_line_fini(struct vip_line *line)
 // `--port 80,443 --to a:8080,a:8443` is a natural guess at mapping two ports.
 static int check_repetition(const struct vip_line *line, const struct line_server *s, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	for (const struct line_server *other = line->servers; other < s; other++) {
 		if (other->is_backup != s->is_backup && ip_addr_equal(&other->addr, &s->addr))
 			return error_set(err, ERR_INVALID, "backup: %s is also an ordinary backend, and cannot be both",
-			                 ip_addr_format(&s->addr, text));
+			                 IP_ADDR_TEXT(&s->addr));
 		if (other->port != s->port && ip_addr_equal(&other->addr, &s->addr))
 			return error_advise(
 				err, ERR_INVALID, ERROR_OPTION_PORT,
 				"%s: %s is listed twice; to map several ports, list it once and write --port 80:8080,443:8443",
-				line_server_argument(s), ip_addr_format(&s->addr, text));
+				line_server_argument(s), IP_ADDR_TEXT(&s->addr));
 	}
 	return 0;
 }

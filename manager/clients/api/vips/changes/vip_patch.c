@@ -5,6 +5,7 @@
 
 #include "common/io/json/fields_json.h"
 #include "common/model/traffic.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/vips/changes/probe_text.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/vips/changes/vip_editing.h"
@@ -34,7 +35,6 @@ static int check_endpoints(const json_t *args, const struct vip_config *vip, con
 
 static void add_servers(const struct store *state, const struct network *n, const struct endpoint *e, json_t *servers)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		struct ip_addr address;
 		const struct dip_info *dip = store_lookup_address(state, &e->dips[i].dip);
@@ -42,7 +42,7 @@ static void add_servers(const struct store *state, const struct network *n, cons
 			json_object_set_new(servers, dip->vm, json_true());
 		if (n == nullptr || !network_to_address(n, &e->dips[i].dip, &address))
 			address = e->dips[i].dip;
-		json_object_set_new(servers, ip_addr_format(&address, text), json_true());
+		json_object_set_new(servers, IP_ADDR_TEXT(&address), json_true());
 	}
 }
 

@@ -7,6 +7,7 @@
 #include "common/model/objects/machine.h"
 #include "common/model/pools/pool.h"
 #include "common/model/trust/token.h"
+#include "common/model/value_text.h"
 #include "common/packet/headers.h"
 #include "manager/clients/api/vips/changes/apply.h"
 #include "manager/clients/api/vips/changes/vip_line.h"
@@ -41,7 +42,6 @@ struct publication {
 // If a network is given, the servers' addresses are private ones. They are DIPs from here on.
 static int enter_network(struct publication *p)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct vip_line *line = &p->line;
 	if (line->network.name[0] == '\0')
 		return 0;
@@ -52,7 +52,7 @@ static int enter_network(struct publication *p)
 		const struct ip_addr typed = s->addr;
 		if (s->name[0] == '\0' && !network_to_dip(n, &typed, &s->addr) && network_find_block(n, &typed) < 0)
 			return api_refuse(p->call, "%s: %s lies in none of the subnets of network %s", line_server_argument(s),
-			                  ip_addr_format(&typed, text), n->name);
+			                  IP_ADDR_TEXT(&typed), n->name);
 	}
 	return 0;
 }
@@ -246,7 +246,6 @@ static void choose_assignment(struct publication *p)
 // The managers refuse these, too, but they can speak only of versions.
 static int check_conflicts(struct publication *p, struct vip_config *vip)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct api_call *call = p->call;
 	if (!vip_is_unplaced(vip) && api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &vip->vip, 0)) != 0)
 		return call->err.code;
@@ -254,7 +253,7 @@ static int check_conflicts(struct publication *p, struct vip_config *vip)
 	const struct vip_config *holder = store_lookup_vip(&call->state, &vip->vip);
 	if (holder != nullptr && holder != old)
 		return error_set(&call->err, ERR_CONFLICT, "address: another VIP has it; see `anantactl vip show %s`",
-		                 ip_addr_format(&vip->vip, text));
+		                 IP_ADDR_TEXT(&vip->vip));
 	p->has_namesake = old != nullptr;
 	if (old == nullptr || json_get_flag(p->args, "replace"))
 		return 0;
@@ -264,7 +263,7 @@ static int check_conflicts(struct publication *p, struct vip_config *vip)
 		return 0;
 	return error_advise(&call->err, ERR_CONFLICT, ERROR_OPTION_REPLACE,
 	                    "\"%.60s\" exists with another configuration, at %s; add --replace to overwrite it", vip->name,
-	                    ip_addr_format(&old->vip, text));
+	                    IP_ADDR_TEXT(&old->vip));
 }
 
 static int compare_with_stored(struct publication *p)
@@ -287,14 +286,13 @@ static int compare_with_stored(struct publication *p)
 // The arguments cannot give a backend its weight.
 static void warn_of_backends(const char *subject, const json_t *before, const json_t *after, json_t *warnings)
 {
-	char text[DOCUMENT_CHANGE_BYTES];
 	json_t *changes = document_diff(json_object_get(before, "dips"), json_object_get(after, "dips"));
 	for (size_t i = 0; i < json_array_size(changes); i++) {
 		const json_t *change = json_array_get(changes, i);
 		const char *field = strrchr(json_get_text(change, "field"), ']') + 1;
 		if (strcmp(field, ".weight") == 0 || (strcmp(field, ".backup") == 0 && !json_get_flag(change, "to")))
 			json_array_append_new(warnings, json_sprintf("%s is replaced as a whole, which changes its backend %s",
-			                                             subject, document_format_change(change, text)));
+			                                             subject, DOCUMENT_CHANGE_TEXT(change)));
 	}
 	json_decref(changes);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/io/json/fields_json.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/server_names.h"
 #include "manager/clients/api/vips/changes/transactions.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
@@ -129,8 +130,6 @@ static int inherit_place(struct api_call *call, const char *name, json_t *docume
 
 static int read_at(struct api_call *call, const struct vip_reference *path, json_t *document, struct vip_change *c)
 {
-	char in_path[IP_ADDR_TEXT_BYTES];
-	char in_body[IP_ADDR_TEXT_BYTES];
 	if (path->name[0] != '\0') {
 		if (body_follow_path(document, "name", path->name, &call->err) != 0 ||
 		    body_follow_path(document, "tenant", path->tenant, &call->err) != 0 ||
@@ -145,8 +144,8 @@ static int read_at(struct api_call *call, const struct vip_reference *path, json
 		code = named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err);
 	if (code != 0 || ip_addr_equal(&c->change.key.addr, &path->addr))
 		return code;
-	return error_set(&call->err, ERR_INVALID, "vip: is %s, but the path says %s",
-	                 ip_addr_format(&c->change.key.addr, in_body), ip_addr_format(&path->addr, in_path));
+	return error_set(&call->err, ERR_INVALID, "vip: is %s, but the path says %s", IP_ADDR_TEXT(&c->change.key.addr),
+	                 IP_ADDR_TEXT(&path->addr));
 }
 
 int vip_writes_put(struct api_call *call, json_t *args, json_t **ret_result)

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/kubernetes/metallb/differences.h"
 
 #include "common/model/pools/pool.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/kubernetes/metallb/translation.h"
 
 static const char *const methods[] = {
@@ -38,7 +39,6 @@ static const json_t *find_pool(const json_t *values, const struct ip_addr *addr)
 json_t *metallb_find_lost_method(const json_t *values, const struct store *site, const struct vip_config *vip,
                                  const json_t *service)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	const json_t *list = json_object_get(find_pool(values, &vip->vip), "announce");
 	const bool is_used[] = { [ADVERTISE_NONE] = true,
 		                     [ADVERTISE_BGP] = store_is_routed(site, vip),
@@ -46,7 +46,7 @@ json_t *metallb_find_lost_method(const json_t *values, const struct store *site,
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		json_t *item = json_array_get(list, i);
 		if (!is_used[method_of(item)] && translation_selects(item, "serviceSelectors", service))
-			return json_sprintf("MetalLB announces %s %s, and Ananta would not", ip_addr_format(&vip->vip, addr),
+			return json_sprintf("MetalLB announces %s %s, and Ananta would not", IP_ADDR_TEXT(&vip->vip),
 			                    methods[method_of(item)]);
 	}
 	return nullptr;
@@ -168,7 +168,6 @@ static bool skip_covered(const struct pool *pool, struct addr_range *range)
 
 static void compare_pool(const char *name, const json_t *wanted, const struct store *site, json_t *sentences)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	struct addr_range range;
 	const struct pool *pool = text_is_name(name) ? store_lookup_pool(site, name) : nullptr;
 	if (pool == nullptr) {
@@ -178,7 +177,7 @@ static void compare_pool(const char *name, const json_t *wanted, const struct st
 	for (size_t i = 0; read_range(wanted, i, &range); i++)
 		if (skip_covered(pool, &range))
 			json_array_append_new(sentences, json_sprintf("the site's pool %s lacks addresses, such as %s", name,
-			                                              ip_addr_format(&range.first, addr)));
+			                                              IP_ADDR_TEXT(&range.first)));
 	compare_advertisements(json_object_get(wanted, "announce"), site, pool, sentences);
 }
 

@@ -16,12 +16,11 @@ static int parse_range(const char *text, struct addr_range *ret_range, struct er
 // Keeps the operator's spelling if it means the same here.
 static void append_range(json_t *list, const struct addr_range *range, const char *spelling)
 {
-	char text[ADDR_RANGE_TEXT_BYTES];
 	struct addr_range ours;
 	const bool is_same =
 		addr_range_parse(spelling, &ours, &(struct error){}) == 0 && memcmp(&ours, range, sizeof ours) == 0;
 	const bool is_plain = strspn(spelling, "0123456789abcdefABCDEF.:/-") == strlen(spelling);
-	json_array_append_new(list, json_string(is_same && is_plain ? spelling : addr_range_format(range, text)));
+	json_array_append_new(list, json_string(is_same && is_plain ? spelling : ADDR_RANGE_TEXT(range)));
 }
 
 // Appends one range for each /24, without .0 and .255. It stops once the list is too long for a pool.

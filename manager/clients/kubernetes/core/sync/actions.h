@@ -1,6 +1,7 @@
 // What kube_sync asks its caller to do. It owns these structs.
 #pragma once
 
+#include "common/model/objects/announce_gap.h"
 #include "common/model/objects/object.h"
 
 struct kube_service;
@@ -27,7 +28,7 @@ struct kube_check {
 		struct ip_addr vip;
 		uint8_t announce; // of its document
 		bool is_served; // the caller sets it
-		uint8_t gap; // enum announce_gap. A VIP that is served despite it gets its address published
+		enum announce_gap gap; // a VIP that is served despite it gets its address published
 		const char *why; // it is not, if there is no gap; a constant for the condition, or NULL
 	} vips[KUBE_CHECK_VIPS];
 };

@@ -7,6 +7,7 @@
 #include "manager/clients/kubernetes/core/sync/health.h"
 
 #include "common/base/sorted.h"
+#include "common/model/value_text.h"
 #include "manager/core/state/vip_health.h"
 #include "manager/clients/kubernetes/core/sync/claims.h"
 
@@ -143,17 +144,15 @@ static void check_port(struct diagnosis *d, const struct vip_config *vip, const 
 
 static void check_vip(struct diagnosis *d, const struct kube_service *service, const struct vip_config *vip)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	const struct store_mark *hole = store_lookup_vip_mark(d->state, OBJECT_VIP_BLACKHOLE, &vip->vip);
 	if (hole != nullptr)
-		raise_alarm(d, REASON_BLACK_HOLED, nullptr, "the managers have withdrawn %s: %s",
-		            ip_addr_format(&vip->vip, addr),
+		raise_alarm(d, REASON_BLACK_HOLED, nullptr, "the managers have withdrawn %s: %s", IP_ADDR_TEXT(&vip->vip),
 		            hole->info.cause[0] != '\0' ? hole->info.cause : "an operator asked for it");
 	for (uint32_t i = 0; i < service->n_ports; i++)
 		check_port(d, vip, &service->ports[i], service->is_local);
 	if (find_fault(d, (struct traffic_key){ .vip = vip->vip, .kind = TRAFFIC_OF_WHOLE }) != nullptr)
 		raise_alarm(d, REASON_CLIENTS_FAIL, nullptr, "the rate limit of %s drops clients' packets",
-		            ip_addr_format(&vip->vip, addr));
+		            IP_ADDR_TEXT(&vip->vip));
 }
 
 static bool has_ready_pods(const struct sync_entry *e)
@@ -272,7 +271,6 @@ bool sync_health_is_known(const struct sync_entry *e)
 
 void sync_health_report(const struct kube_sync *s, const struct sync_entry *e, struct kube_problems *problems)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	const struct sync_alarm *alarm = &e->health.alarm;
 	if (alarm->reason == nullptr)
 		return;
@@ -280,7 +278,7 @@ void sync_health_report(const struct kube_sync *s, const struct sync_entry *e, s
 		kube_problems_add(problems, alarm->reason, "%s", alarm->text);
 		return;
 	}
-	const char *node = ip_addr_format(&alarm->node, addr);
+	const char *node = IP_ADDR_TEXT(&alarm->node);
 	for (const struct kube_backend *b = s->nodes->backends; b < s->nodes->backends + s->nodes->n; b++)
 		if (ip_addr_equal(&b->dips[kube_family_of(&alarm->node)], &alarm->node))
 			node = b->name;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/announce_gap.h"
 #include "manager/core/index/object_index.h"
 #include "manager/clients/kubernetes/core/sync/sync.h"
 #include "manager/clients/kubernetes/core/sync/waiting.h"
@@ -60,7 +61,7 @@ struct sync_slot {
 	uint32_t list; // the last one that had the VIP
 	enum sync_serving serving;
 	const char *unserved_why;
-	uint8_t gap; // enum announce_gap, with SERVING_NO and SERVING_YES
+	enum announce_gap gap; // with SERVING_NO and SERVING_YES
 	bool was_missed; // by the last review, or that found another gap
 	struct sync_refusal *refusals[SYNC_ATTEMPTS];
 	struct kube_pool_set full; // the pools that have had no address for a new VIP since the last retry

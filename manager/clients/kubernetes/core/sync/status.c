@@ -1,6 +1,7 @@
 #include "manager/clients/kubernetes/core/sync/status.h"
 
 #include "common/base/prose.h"
+#include "common/model/value_text.h"
 #include "manager/clients/kubernetes/core/sync/gap_text.h"
 #include "manager/clients/kubernetes/core/sync/health.h"
 
@@ -110,10 +111,9 @@ static void say_served(struct kube_write *w, const struct sync_entry *e)
 
 static void add_in_use(struct kube_problems *problems, const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	kube_problems_add(
-		problems, REASON_IN_USE, "another Service has %s; request another address with %s, or share this one with %s",
-		ip_addr_format(addr, text), kube_option_name(KUBE_OPTION_ADDRESSES), kube_option_name(KUBE_OPTION_SHARE));
+	kube_problems_add(problems, REASON_IN_USE,
+	                  "another Service has %s; request another address with %s, or share this one with %s",
+	                  IP_ADDR_TEXT(addr), kube_option_name(KUBE_OPTION_ADDRESSES), kube_option_name(KUBE_OPTION_SHARE));
 }
 
 static void add_blockers(const struct kube_sync *s, const struct sync_group *g, enum kube_family f,
@@ -179,7 +179,6 @@ static void add_gap(const struct sync_entry *e, enum kube_family f, struct kube_
 static enum verdict evaluate_vip(struct kube_sync *s, const struct sync_entry *e, enum kube_family f,
                                  struct kube_problems *problems)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	const struct sync_slot *slot = &e->group->slots[f];
 	const struct ip_addr *addr = &slot->vip->vip;
 	char why[KUBE_PROBLEM_BYTES];
@@ -196,7 +195,7 @@ static enum verdict evaluate_vip(struct kube_sync *s, const struct sync_entry *e
 	sync_check_want(s, e->group, f);
 	if (slot->serving != SERVING_NO)
 		return slot->serving == SERVING_YES ? VERDICT_SERVED : VERDICT_PENDING;
-	kube_problems_add(problems, REASON_NOT_SERVED, "%s is not served%s: %s", ip_addr_format(addr, text),
+	kube_problems_add(problems, REASON_NOT_SERVED, "%s is not served%s: %s", IP_ADDR_TEXT(addr),
 	                  sync_service_claims(e->service, addr) ? "" : " yet",
 	                  slot->gap != GAP_NONE ? kube_gap_format(slot->gap, slot->vip, why) : slot->unserved_why);
 	return VERDICT_WITHHELD;

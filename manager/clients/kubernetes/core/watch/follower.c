@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 
 enum {
@@ -68,9 +69,7 @@ int kube_follower_on_page(struct kube_follower *f, const char *version, const ch
 		return check_version(f, version, err);
 	if (f->n_pages > 0 && strcmp(version, f->version) != 0)
 		return error_set(err, ERR_MALFORMED, "the pages of the list have different versions");
-	const int code = set_version(f, version, err);
-	if (code != 0)
-		return code;
+	TRY(set_version(f, version, err));
 	f->n_page_failures = 0;
 	if (next_page[0] == '\0') {
 		f->step = KUBE_STEP_WATCH;
