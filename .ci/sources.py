@@ -1,4 +1,4 @@
-"""The files that the checks of this folder look at, by language. As a program, it prints those that changed since the last release."""
+"""The files that the checks of this folder look at, by language."""
 
 import glob
 import io
@@ -27,12 +27,21 @@ def last_release() -> str:
         return file.read().strip()
 
 
-def changed_since_release() -> list[str]:
-    """The files that are new or differ from the last release. In a clone without that commit: all."""
-    commit = last_release()
-    released = subprocess.run(["git", "ls-tree", "-rz", "--name-only", commit], check=False, capture_output=True).stdout
+def merge_base() -> str:
+    """Returns the commit at which this branch left main. On main itself, that is the parent of HEAD. ANANTA_LINT_BASE names another branch or commit."""
+    def git(*words: str) -> str:
+        return subprocess.run(["git", *words], check=False, capture_output=True, text=True).stdout.strip()
+
+    branches = filter(None, (os.environ.get("ANANTA_LINT_BASE"), "origin/main", "main"))
+    base = next(filter(None, (git("merge-base", "HEAD", branch) for branch in branches)), last_release())
+    return "HEAD^" if base == git("rev-parse", "HEAD") else base
+
+
+def changed_since(commit: str) -> list[str]:
+    """The files that are new or differ from the commit. In a clone without that commit: all."""
+    earlier = subprocess.run(["git", "ls-tree", "-rz", "--name-only", commit], check=False, capture_output=True).stdout
     changed = subprocess.run(["git", "diff", "-z", "--name-only", "--no-renames", commit], check=False, capture_output=True).stdout
-    unchanged = set(os.fsdecode(released).split("\0")) - set(os.fsdecode(changed).split("\0"))
+    unchanged = set(os.fsdecode(earlier).split("\0")) - set(os.fsdecode(changed).split("\0"))
     return [path for path in tracked() if path not in unchanged]
 
 
@@ -43,14 +52,14 @@ def code_of(text: str) -> tuple[str, ...]:
                  if not token.startswith(("#include", "//", "/*")) or "NOLINT" in token or token.endswith("=*/"))
 
 
-def with_new_code(paths: list[str]) -> list[str]:
-    """Leaves out the C files whose code the last release has, since they were only moved or their comments were rewritten."""
-    archive = subprocess.run(["git", "archive", last_release(), "*.c", "*.h"], check=False, capture_output=True)
+def with_new_code(paths: list[str], commit: str) -> list[str]:
+    """Leaves out the C files whose code the commit has, since they were only moved or their comments were rewritten."""
+    archive = subprocess.run(["git", "archive", commit, "*.c", "*.h"], check=False, capture_output=True)
     if archive.returncode != 0:
         return paths
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as tar:
-        released = {code_of(file.read().decode()) for file in map(tar.extractfile, tar) if file is not None}
-    return [path for path in paths if code_of(pathlib.Path(path).read_text(encoding="utf-8")) not in released]
+        earlier = {code_of(file.read().decode()) for file in map(tar.extractfile, tar) if file is not None}
+    return [path for path in paths if code_of(pathlib.Path(path).read_text(encoding="utf-8")) not in earlier]
 
 
 def first_line(path):
@@ -74,7 +83,3 @@ def kinds(paths):
                 elif b"bash" in line or b"/sh" in line:
                     shell.append(path)
     return c, python, shell
-
-
-if __name__ == "__main__":
-    print(*changed_since_release(), sep="\n")

@@ -28,10 +28,12 @@ jobs:
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # lint compares the sources with the last release
+          fetch-depth: 0 # lint needs the merge base, and the upgrade test builds the last release
           persist-credentials: false
       - name: Install micromamba, which provides Kubernetes and actionlint
         uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: .ci/run
+        env:
+          ANANTA_LINT_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
