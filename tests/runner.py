@@ -11,19 +11,21 @@ import threading
 
 sys.dont_write_bytecode = True
 
-from suites import catalog, cleaner, estimate, ledger, long_tier, tiers  # noqa: E402
+from suites import catalog, cleaner, estimate, ledger, stages, tiers  # noqa: E402
 from suites.processes import REPOSITORY, RUNNING, SIGNALS  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import Schedule, programs_of  # noqa: E402
 
 INSTALL = f"{REPOSITORY}/deploy/install-deps"
 SEED = 1  # the same for every commit, so that only a change of the code changes a result
+DEADLINE_MINUTES = 90  # of a campaign. A soak takes an hour, and its builds and its set-up come first.
 HELP = f"""
 --list shows each SUITE with its purpose and its time. These groups stand for several:
 
   all            the default: the shorter tests, of which none bounds real time
-  ci             what every change must pass: all, and a fixed part of the slower suites
-  long           the rest, with a new seed. It takes many hours, and continues where it was interrupted
+  ci             the gate, which every change must pass: all, and a fixed part of the slower suites
+  release-check  what a release must also pass, in three hours on two cores. Its stages: {" ".join(tiers.RELEASE_STAGES)}
+  campaigns      long soaks, planted defects, other CPUs and distributions. Each stops at a deadline, and says how far it came
   deterministic  the suites of all that have no real clock
   steady         {" ".join(tiers.STEADY)}
   sharp          {" ".join(tiers.SHARP)}
@@ -32,6 +34,8 @@ HELP = f"""
   api            {" ".join(tiers.GROUPS["api"])}
   console        {" ".join(tiers.GROUPS["console"])}
   proxies        api-lab and console-lab behind nginx and HAProxy, and sign-on
+
+The release check, its stages and the campaigns take a new seed, and continue where they were stopped. With a FILTER, they run like other suites.
 
 kubernetes, sign-on and workflow take their tools from PATH, or install them with micromamba. Without either, they are skipped.
 opentofu always needs micromamba.
@@ -69,7 +73,8 @@ def parse(argv):
     variant.add_argument("--with", dest="variant", metavar="VARIANT", help="run a variant of the suite, as in: api --with nginx")
     variant.add_argument("--ci", action="store_true", help="run only the part of the suite that ci has")
     parser.add_argument("--keep", action="store_true", help="leave the lab of the lab tests standing")
-    parser.add_argument("--again", action="store_true", help="with long: also run what has passed before")
+    parser.add_argument("--again", action="store_true", help="of the release check or a campaign: also run what has passed before")
+    parser.add_argument("--deadline", type=float, metavar="MINUTES", help=f"for each campaign (default: {DEADLINE_MINUTES})")
     parser.add_argument("--strict", action="store_true", help="a skipped test fails, unless tests/skips.txt lists it with its reason")
     parser.add_argument("--preset", choices=("debug", "release", "asan", "tsan"), default="release", help="the build of unit and lab tests")
     parser.add_argument("--seed", type=int, default=os.environ.get("ANANTA_TEST_SEED"), metavar="N", help=f"of random tests (default: {SEED})")
@@ -85,22 +90,28 @@ def parse(argv):
         parser.error(f"the FILTER '{args.filter}' is no regular expression: {error}")
     args.suites = choose_suites(parser, args, named)
     args.named = named or ["all"]
-    args.is_long = "long" in named
+    args.stages = {} if args.filter else stages.choose(args.named, args.suites)
     args.is_gate = args.ci or (named == ["ci"] and args.suites == tiers.GROUPS["ci"])
     if args.seed is not None and not 0 < args.seed < 2**32:
         parser.error(f"the seed must be 1 to {2**32 - 1}, not {args.seed}")
-    if args.is_long and args.preset != "release":
-        parser.error("long chooses its builds itself, and takes no --preset")
-    if args.again and not args.is_long:
-        parser.error("--again belongs to long, the only tier that remembers what has passed")
+    if args.stages and args.preset != "release":
+        parser.error("the release check and the campaigns choose their builds themselves, and take --preset only with a FILTER")
+    if args.again and not args.stages:
+        parser.error("--again belongs to the release check and the campaigns, which remember what has passed")
+    if args.deadline is not None and not args.stages.keys() & set(tiers.CAMPAIGNS):
+        parser.error("--deadline belongs to a campaign without a FILTER; --list shows the campaigns")
+    if args.deadline is not None and not 0 < args.deadline < 10**6:
+        parser.error(f"the deadline must be more than 0 minutes and less than a million, not {args.deadline:g}")
     return args
 
 
 def open_ledger(args):
-    """Another seed starts over, too."""
+    """Opens the ledger of the present sources. Another seed makes it forget everything, and --again only the chosen stages."""
     book = ledger.Ledger(ledger.DIRECTORY / f"{ledger.name_sources()}.jsonl")
-    if args.again or book.seed is None or args.seed not in (None, book.seed):
+    if book.seed is None or args.seed not in (None, book.seed):
         book.begin(args.seed or random.randrange(1, 2**32))
+    for stage in args.stages if args.again else []:
+        book.forget(stage)
     return book
 
 
@@ -135,8 +146,12 @@ class Runner:
         left_s = self.schedule.seconds_left(self.report.accounts.elapsed_s())
         if left_s is None:
             return self.schedule.describe()
-        scope = " in this suite" if self.args.is_long else ""
+        scope = " in this stage" if self.args.stages else ""
         return f"{estimate.in_words(left_s)}{scope}; {self.schedule.describe()}"
+
+    def stop(self) -> str:
+        """Ends the suites that run, and returns how far they came."""
+        return (self.schedule or Schedule(self.report)).stop()
 
     def weights_of(self, suites: set[str]) -> dict[str, float]:
         """The catalog's weights hold only for suites that run much as they do in the gate."""
@@ -146,6 +161,7 @@ class Runner:
         return catalog.weights_of(suites, lambda preset, program: os.path.exists(f"{programs_of(preset)}/{program}"))
 
     def run(self, suites):
+        self.schedule = None
         has_guests = suites & tiers.NEED_GUESTS and not self.args.is_gate
         needs = ["--guests" if has_guests else "--tests", *(["--kubelet"] if "kubernetes-long" in suites else [])]
         if suites <= set(tiers.GROUPS["all"]) and self.args.preset == "release":
@@ -171,7 +187,7 @@ def main():
         print(catalog.table())
         return 0
     report = Report(args.filter, args.strict)
-    book = open_ledger(args) if args.is_long else None
+    book = open_ledger(args) if args.stages else None
     args.seed = book.seed if book else args.seed or SEED
     os.environ.update(ANANTA_TEST_SEED=str(args.seed), OPENSSL_CONF="/dev/null")  # the machine's own may choose other algorithms
     runner = Runner(args, report)
@@ -184,7 +200,7 @@ def main():
             for number in SIGNALS:  # SIGINT, too: who is started in the background ignores it
                 signal.signal(number, interrupted)
             if book:
-                long_tier.run_suites(args.suites, book, report, lambda suite: runner.run({suite}))
+                stages.run_all(args.stages, book, report, runner, 60 * (args.deadline or DEADLINE_MINUTES))
             else:
                 runner.run(set(args.suites))
         except (KeyboardInterrupt, SystemExit) as error:
@@ -195,7 +211,7 @@ def main():
             ignore_signals()
             is_over.set()
     progress.join()
-    if code == 0 and report.passed + report.failed + report.skipped == 0 and not (book and book.tests):
+    if code == 0 and report.passed + report.failed + report.skipped == 0 and not book:
         report.add("FAIL", f"no test of {' '.join(args.named)} matches '{args.filter}'; --list shows the suites")
     report.close(f"; the same random tests again: --seed {args.seed}")
     return code or (1 if report.failed else 0)

@@ -12,9 +12,9 @@ steady = _declaring("steady")  # for a method whose TestCase has another class
 sharp = _declaring("sharp")  # tests a failure detector or a bound on time: runs alone, with the timers of production
 lengthy = _declaring("lengthy")  # steady, but too long for every tests/run
 in_ci = _declaring("ci")  # the same, and left out of the group `lab` and of the noisy suites. tests/suites/gate.py says which of both CI runs
-long_tier = _declaring("long")  # runs on demand
-every_pair = _declaring("pairs")  # a pair of surroundings, in the long tier
-from_paper = _declaring("paper")  # an experiment of the paper's evaluation, in the long tier
+long_tier = _declaring("long")  # in the campaign "machines"
+every_pair = _declaring("pairs")  # a pair of surroundings, in a campaign
+from_paper = _declaring("paper")  # an experiment of the paper's evaluation, in a campaign
 closing = _declaring("closing")  # judges all tests of its folder: runs after them, and only without a filter
 
 

@@ -19,7 +19,7 @@ class DataPath:
     muxes: list[str]  # two or more
     hosts: dict[str, str]  # the agent's node for each of six backends. The last four backends are not on the first two muxes
     has_filters: bool = False  # the backends are servers with shared uplinks
-    is_long: bool = False  # all its tests belong to the long tier
+    is_long: bool = False  # all its tests belong to a campaign
 
 
 VMS = ["vm1-1", "vm1-2", "vm2-1", "vm2-2", "vm3-1", "vm3-2"]

@@ -75,7 +75,7 @@ RESOURCES = ("settings", "settings?verbose", "pools/default", "groups/shop/web",
 
 
 class Table(unittest.TestCase):
-    """This needs no site, so it notices a new command long before the long tier runs."""
+    """This needs no site, so it notices a new command long before a campaign runs."""
 
     def test_every_show_export_and_create_has_a_round_trip(self):
         reference = pathlib.Path(REPOSITORY, "docs/reference/commands.md").read_text(encoding="utf-8")

@@ -42,9 +42,11 @@ ROWS = {
     "lab-ci": Row("15 min", "lab tests of servers, packages, guests and upgrades", cpu_s=160),
     "surroundings": Row("30 min", "each pair of firewalls, bridges, plugins and features"),
     "paper": Row("2 min", "the experiments of the paper's evaluation"),
+    "upgrades": Row("10 min", "servers are upgraded by their packages, and rolled back"),
     "machines": Row("hours", "systemd, libvirt, reboots, other kernels, unusual hardware and failing routers"),
     "cards": Row("minutes", "the mux and the agent on emulated NICs"),
     "chaos": Row("minutes", "random faults of managers under concurrent changes", variants={"broken-disks": "broken-disks"}),
+    "soaks": Row("20 min", "each kind of fault once, on three servers, on two, and in a cloud"),
     "soak-servers": Row("1 h", "random faults of three servers that hold connections"),
     "soak-pair": Row("1 h", "random faults of either of two servers, also of the leader"),
     "soak-cloud": Row("1 h", "an upgrade and random faults of a cloud and its routers, under ASan"),
@@ -67,14 +69,14 @@ ROWS = {
     "gateway-memory": Row("minutes", "tenants cannot exhaust a gateway's memory"),
     "machine-cost": Row("3 min", "the filters carry each load, at a bounded CPU time"),
     "port-cost": Row("2 min", "the agent's CPU time for a packet, as a share of OVS-DPDK's"),
-    "packages": Row("minutes", "the packages on a fresh Debian", variants={"portable": "portable"}),
+    "packages": Row("8 min", "the packages on a fresh Debian", variants={"portable": "portable"}),
     "readme": Row("hours", "the README's commands on a fresh Debian 12 and 13"),
     "distributions": Row("hours", "the unit tests and the packages on Debian 13"),
     "architectures": Row("hours", "arm64 and x86-64-v2 under QEMU"),
     "downloads": Row("hours", "two clones build the same bytes for a release"),
     "compile": Row("0 s", "every target compiles, also the benchmarks"),
     "format": Row("20 s", "clang-format, shellcheck and the layout of Python", cpu_s=15),
-    "lint": Row("4 min", "clang-tidy, flake8 and mypy on new code; --long has all code", "lint-all", cpu_s=240),
+    "lint": Row("1 min", "clang-tidy, flake8 and mypy on the branch's code; --long has all code", "lint-all", {"release": "lint-release"}, cpu_s=20),
     "console-lint": Row("30 s", "ESLint and tsc", cpu_s=10),
     "workflow": Row("1 s", "actionlint on the workflow that calls .ci/run"),
     "layers": Row("5 s", "folders include only what they may"),
@@ -90,7 +92,6 @@ ROWS = {
     "chaos-checker": Row("1 s", "tests of the checker that judges a run of chaos"),
     "report": Row("1 s", "tests of the benchmarks' report"),
 }
-FORMER_NAMES = {"history": "chaos-checker", "everything": "compile"}
 # The large builds, by preset and name: their CPU seconds in that table with empty caches, one of their programs, and the suites that need them.
 BUILDS = {
     ("release", "programs"): (190, "ananta-mux", set(tiers.LABS) | set(tiers.GATEWAY_LABS)),
@@ -117,7 +118,6 @@ def weights_of(suites: set[str], is_built: Callable[[str, str], bool]) -> dict[s
 
 def suites_of(word: str) -> list[str]:
     """The suites that a word of the command line names. A filter names none."""
-    word = FORMER_NAMES.get(word, word)
     return tiers.GROUPS.get(word, [word] if word in tiers.SUITES else [])
 
 
@@ -132,17 +132,17 @@ def variants_of(suite: str) -> dict[str, str]:
 
 def tier_of(suite: str) -> str:
     """The first command that runs the suite."""
-    tier = next((group for group in ("all", "ci") if suite in tiers.GROUPS[group]), "long")
+    tier = next((group for group in ("all", "ci", "release-check") if suite in tiers.GROUPS[group]), "campaigns")
     return f"{tier}*" if suite in gate.IN_PART else tier
 
 
 def table() -> str:
-    lines = [f"{'SUITE':16}{'TIME':9}{'IN':6}PURPOSE"]
+    lines = [f"{'SUITE':16}{'TIME':9}{'IN':15}PURPOSE"]
     for suite, row in ROWS.items():
         options = ["--long"] if row.long else []
         if row.variants:
             options.append(f"--with {'|'.join(row.variants)}")
-        lines.append(f"{suite:16}{row.time:9}{tier_of(suite):6}{row.purpose}" + "".join(f" [{option}]" for option in options))
-    lines += ["", "TIME is a rough guide for two cores, without the build. IN is the first of all, ci and long that runs the suite.",
-              "A star means that it runs only a part, and long runs the rest."]
+        lines.append(f"{suite:16}{row.time:9}{tier_of(suite):15}{row.purpose}" + "".join(f" [{option}]" for option in options))
+    lines += ["", "TIME is a rough guide for two cores, without the build. IN is the first group that runs the suite.",
+              "A star means that it runs only a part, and release-check runs the rest."]
     return "\n".join(lines)

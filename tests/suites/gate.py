@@ -1,6 +1,6 @@
-"""The gate: the tests that .ci/run runs. They are the same for every commit, and must fit into 30 minutes on two cores with empty caches.
+"""The gate: the tests that .ci/run runs. They are the same for every commit, and must fit into 20 minutes on two cores with empty caches.
 
-The gate has all of a plain tests/run, the tests of the README's promises, and those that this file adds. The long tier runs the rest.
+The gate has all of a plain tests/run, the tests of the README's promises, and those that this file adds. The release check runs the rest.
 A name here has the form of tests/readme-promises.txt, so its start is enough.
 """
 
@@ -64,7 +64,7 @@ SANITIZED_PROGRAMS = {f"test-{name}" for name in """
 """.split()}
 ASAN_PRESET = "asan-quick"
 ARGUMENTS = {"bench": ["--main"]}  # for suites that are one command
-# The suites of which the long tier must run the rest. The gate runs the doors without sanitizers.
+# The suites of which the release check must run the rest. The gate runs the doors without sanitizers.
 IN_PART = {*ONLY, *ALL_BUT, *ARGUMENTS, "pure", "virtual", "sim-rest", "doors"}
 
 

@@ -1,4 +1,6 @@
-"""What has passed of the long tier for the present sources, so that an interrupted run can continue. Each state of the sources has a file in build/long."""
+"""What has passed of the release check and the campaigns for the present sources, so that an interrupted run can continue.
+
+Each state of the sources has a file in build/passed."""
 
 import hashlib
 import json
@@ -8,7 +10,7 @@ import subprocess
 
 from suites.processes import REPOSITORY
 
-DIRECTORY = pathlib.Path(REPOSITORY, "build", "long")
+DIRECTORY = pathlib.Path(REPOSITORY, "build", "passed")
 
 
 def name_sources(repository: str = REPOSITORY) -> str:
@@ -18,7 +20,7 @@ def name_sources(repository: str = REPOSITORY) -> str:
 
     commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
     if not commit:
-        raise SystemExit("the long tier needs a clone with its history, since it builds the last release")
+        raise SystemExit("the release check and the campaigns need a clone with its history, since they build the last release")
     changes = git("diff", "--binary", "HEAD")
     for path in git("ls-files", "-z", "--others", "--exclude-standard").split(b"\0")[:-1]:
         changes += path + git("hash-object", "--", os.fsdecode(path))
@@ -40,6 +42,9 @@ class Ledger:
     def _take(self, entry: dict) -> None:
         if "seed" in entry:
             self.seed, self.tests, self.suites = entry["seed"], set(), {}
+        elif "forget" in entry:
+            self.suites.pop(entry["forget"], None)
+            self.tests = {(suite, test) for suite, test in self.tests if suite.partition(" ")[0] != entry["forget"]}
         elif "test" in entry:
             self.tests.add((entry["suite"], entry["test"]))
         else:
@@ -54,6 +59,9 @@ class Ledger:
     def begin(self, seed: int) -> None:
         """Forgets what has passed before."""
         self._append(seed=seed)
+
+    def forget(self, suite: str) -> None:
+        self._append(forget=suite)
 
     def add_test(self, suite: str, test: str) -> None:
         self._append(suite=suite, test=test)

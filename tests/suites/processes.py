@@ -65,6 +65,12 @@ class Running:
         for process in left:
             signal_group(process, signal.SIGKILL)
 
+    def resume(self) -> None:
+        """Allows commands again after interrupt()."""
+        with self.lock:
+            self.processes.clear()
+            self.is_ending = False
+
 
 RUNNING = Running()
 

@@ -61,7 +61,7 @@ class Report:
         self.lock = threading.Lock()
         self.accounts = Accounts()
         self.status = ""  # the last line of a terminal
-        self.passed_before = set()  # the long tier sets these three
+        self.passed_before = set()  # stages.py sets these three
         self.on_pass = self.on_program_pass = lambda name: None
 
     def wants(self, name):

@@ -2,7 +2,7 @@
 
 Builds come one after the other; after each, the jobs that run its programs begin. Jobs run in three lanes side by side: those that calculate take what
 the labs and other jobs that wait leave of the processors. Jobs that must be alone come last, one at a time. Since those mostly wait, the
-lane FILLS runs beside them, at a still lower priority. Its jobs only calculate, and make no network.
+lane FILLS runs beside them, at a still lower priority. Its jobs only calculate.
 """
 
 import collections
@@ -16,7 +16,7 @@ import threading
 import typing
 
 from suites import estimate
-from suites.processes import CALMLY, REPOSITORY, run
+from suites.processes import CALMLY, REPOSITORY, RUNNING, run
 
 CALCULATES, WAITS, LAB, ALONE, FILLS = "calculates", "waits", "lab", "alone", "fills"
 N_PROCESSORS = os.cpu_count() or 1
@@ -81,6 +81,12 @@ class Lane:
             thread.join()
         self._work()
 
+    def abandon(self) -> None:
+        """Drops the jobs that have not begun, and waits for the others, whose commands must have been interrupted."""
+        with self.changed:
+            self.jobs.clear()
+        self.finish()
+
     def _take(self):
         with self.changed:
             self.changed.wait_for(lambda: self.jobs or self.is_finished)
@@ -112,6 +118,7 @@ class Schedule:
         self.weights = weights or {}
         self.jobs = collections.defaultdict(list)  # by account
         self.build_shares = {}  # by account, from 0 to 1
+        self.last_lines = {}  # of the output of each job that is one command
         self.is_all_queued = False
         self.pace = estimate.Pace()
 
@@ -168,6 +175,26 @@ class Schedule:
         self.lanes[FILLS].start(N_PROCESSORS, FILLS_NICENESS)
         self.lanes[ALONE].finish()
         self.lanes[FILLS].finish()
+
+    def note_output(self, job_name: str, line: str) -> None:
+        if line.strip():
+            self.last_lines[job_name] = line.strip()
+
+    def stop(self) -> str:
+        """Ends all work, and returns how far it came. Another schedule can begin afterwards."""
+        jobs = [job for of_account in self.jobs.values() for job in of_account]
+        progress = [f"{sum(job.is_done for job in jobs)} of {len(jobs)} jobs done"]
+        progress += [f"building {what}" for what in list(self.building.values())]
+        for job in (job for job in jobs if job.began_s is not None and not job.is_done):
+            if job.tests:
+                progress.append(f"{job.name}: {sum(test in self.report.durations for test in job.tests)} of {len(job.tests)} tests done")
+            elif job.name in self.last_lines:
+                progress.append(f"{job.name}: {self.last_lines[job.name]}")
+        RUNNING.interrupt()
+        for lane in self.lanes.values():
+            lane.abandon()
+        RUNNING.resume()
+        return "; ".join(progress)
 
     def progress_of(self, job: Job, weight: float, now_s: float) -> tuple[float, float]:
         """How many of its expected seconds are done, and how many it has. `weight` is 0 unless the job is a whole suite."""

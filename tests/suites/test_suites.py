@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import select
+import signal
 import subprocess
 import sys
 import tempfile
@@ -26,8 +27,8 @@ import runner  # noqa: E402
 import sentences  # noqa: E402
 import command_rows  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
-from sources import code_of  # noqa: E402
-from suites import catalog, conda_programs, estimate, fuzz, gate, ledger, long_tier, sim, tiers, unit  # noqa: E402
+from sources import changed_since, code_of, merge_base  # noqa: E402
+from suites import catalog, conda_programs, estimate, fuzz, gate, ledger, sim, stages, tiers, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
 from suites.lab import flatten  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
@@ -314,6 +315,22 @@ class NewCode(unittest.TestCase):
             self.assertNotEqual(code_of(self.OLD.replace(old, new)), code_of(self.OLD), old)
 
 
+class MergeBase(unittest.TestCase):
+    def linted_after(self, line):
+        commit = "commit() { touch $1; git add .; git -c user.name=test -c user.email=test@example.org commit -m $1; }"
+        subprocess.run(["sh", "-ec", f"{commit}; {line}"], check=True, capture_output=True)
+        return changed_since(merge_base())
+
+    def test_lint_has_the_files_of_the_branch_and_on_main_those_of_the_last_commit(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        self.enterContext(unittest.mock.patch.dict(os.environ, ANANTA_LINT_BASE=""))
+        self.enterContext(unittest.mock.patch("sources.last_release", lambda: "0" * 40))
+        self.assertEqual(self.linted_after("git init -b main; commit a; commit b; touch c"), ["b", "c"])
+        self.assertEqual(self.linted_after("git switch -c work; commit c; commit d; git switch main; commit e; git switch work"), ["c", "d"])
+        os.environ["ANANTA_LINT_BASE"] = "main~2"
+        self.assertEqual(self.linted_after("true"), ["b", "c", "d"])
+
+
 class KubernetesPrograms(unittest.TestCase):
     def setUp(self):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -345,7 +362,7 @@ class KubernetesPrograms(unittest.TestCase):
         self.assertEqual(self.schedule.make.call_count, 2)
 
 
-class LongTier(unittest.TestCase):
+class Stages(unittest.TestCase):
     SUITES = {"first": ["a"], "second": ["b", "c"], "third": ["d"]}
 
     def setUp(self):
@@ -366,12 +383,57 @@ class LongTier(unittest.TestCase):
                 report.add("FAIL" if test == fails else "ok", test)
 
         with contextlib.suppress(KeyboardInterrupt):
-            long_tier.run_suites(list(self.SUITES), ledger.Ledger(self.path), report, run_suite)
+            self.run_stages(self.SUITES, report, run_suite)
         return "".join(ran)
+
+    def run_stages(self, names, report, run_suite, stop=None):
+        stand_in = unittest.mock.Mock(run=lambda suites: run_suite(*suites), stop=stop)
+        stages.run_all({name: {name} for name in names}, ledger.Ledger(self.path), report, stand_in, 3600)
+
+    def test_a_campaign_stops_at_its_deadline_says_how_far_it_came_and_the_next_one_begins(self):
+        report, schedules, pid_file = Report(), {}, self.directory / "pid"
+
+        def pass_deadline(name, line):
+            schedules["defects"].note_output(name, line)
+            self.assertGreater(signal.setitimer(signal.ITIMER_REAL, 1e-6)[0], 3000)
+
+        def run_suite(suite):
+            schedule = schedules[suite] = Schedule(report)
+            endless = ["sh", "-c", f"echo $$ > {pid_file}; echo 3 of 9 defects; exec sleep 600"]
+            if suite == "defects":
+                schedule.add(suite, [Job("first", lambda: report.add("ok", "first"), ALONE, expected_s=3),
+                                     Job("second", lambda: run(endless, on_line=lambda line: pass_deadline("second", line)), ALONE, expected_s=2),
+                                     Job("third", lambda: report.add("FAIL", "third"), ALONE)])
+            else:
+                schedule.add(suite, [Job("next", lambda: report.add("ok" if run(["true"]).code == 0 else "FAIL", "next"))])
+            schedule.finish()
+
+        self.run_stages(["defects", "cards"], report, run_suite, lambda: schedules["defects"].stop())
+        self.assertRegex(self.said.getvalue(), r"defects +1 passed, 0 failed.*deadline with 1 of 3 jobs done; second: 3 of 9 defects\ncards +1 passed")
+        self.assertEqual(list(ledger.Ledger(self.path).suites), ["cards"])
+        self.assertRaises(ProcessLookupError, os.kill, int(pid_file.read_text()), 0)
+
+    def test_only_campaigns_have_a_deadline(self):
+        timers = []
+        self.run_stages(["labs", "cards"], Report(), lambda _: timers.append(signal.getitimer(signal.ITIMER_REAL)[0] > 0))
+        self.assertEqual(timers, [False, True])
+
+    def test_the_stages_of_a_command_line(self):
+        for line, wanted in (("release-check", [*tiers.RELEASE_STAGES]), ("packaging defects", ["packaging", "defects"]), ("sim --long", ["sim-long"]),
+                             ("campaigns", tiers.CAMPAIGNS), ("machines test_xdp", []), ("ci", []), ("asan-all tsan", [])):
+            self.assertEqual(list(runner.parse(line.split()).stages), wanted, line)
+
+    def test_the_budgets_of_the_release_check_add_up_to_three_hours(self):
+        self.assertLessEqual(sum(tiers.RELEASE_MINUTES[stage] for stage in tiers.RELEASE_STAGES), 180)
+
+    def test_a_stage_that_is_run_again_leaves_the_others_passed(self):
+        self.run_tier()
+        ledger.Ledger(self.path).forget("second")
+        self.assertEqual(self.run_tier(), "bc")
 
     def test_it_continues_within_a_suite_after_an_interruption_that_has_cut_a_line_off(self):
         self.assertEqual(self.run_tier(stops_at="c"), "ab")
-        self.assertRegex(self.said.getvalue(), r"second +interrupted\nthird +not run\n1 of 3 suites")
+        self.assertRegex(self.said.getvalue(), r"second +interrupted\nthird +not run\n1 of 3 stages")
         with self.path.open("a") as file:
             file.write('{"suite": "sec')
         self.assertEqual([self.run_tier(), self.run_tier()], ["cd", ""])
@@ -390,12 +452,12 @@ class LongTier(unittest.TestCase):
             unit.report_program(report, "unit release test-leak", Outcome(1, "", 0.0), ["ok 1 - ./t.c:s:a: Passed"])
 
         for step in (run_suite, lambda _: None):
-            long_tier.run_suites(["pure"], ledger.Ledger(self.path), report, step)
+            self.run_stages(["pure"], report, step)
         self.assertEqual([job.name for job in unit.jobs(report, "release", {"test-good": "PURE", "test-leak": "PURE"})], ["unit release test-leak"])
 
     def test_a_suite_that_runs_nothing_has_failed(self):
         report = Report()
-        long_tier.run_suites(["empty"], ledger.Ledger(self.path), report, lambda suite: None)
+        self.run_stages(["empty"], report, lambda suite: None)
         self.assertEqual((report.failed, ledger.Ledger(self.path).suites), (1, {}))
 
     def test_each_change_of_the_sources_has_another_ledger(self):
@@ -534,14 +596,15 @@ class Plans(unittest.TestCase):
         paths = [path for path in data_paths.PATHS if not path.is_long]
         self.assertLessEqual({f"test_{file} {path}" for file in ("balancing", "survival", "udp", "packets") for path in paths}, names)
 
-    def test_the_long_tier_has_all_that_the_gate_leaves_out(self):
-        left_out = self.plan("ci", is_gate=False) - self.plan("ci")
+    def test_the_release_check_has_all_that_the_gate_leaves_out_and_each_program_under_asan(self):
+        left_out = {name.replace("unit release", "unit asan") for name in self.plan("ci", is_gate=False) - self.plan("ci")}
         self.assertTrue(left_out)
         with unittest.mock.patch.object(conda_programs, "provide"):
-            in_long = self.plan("long")
-        self.assertEqual(left_out - in_long, set())
-        self.assertLessEqual({f"unit asan {program}" for program in self.PROGRAMS}, in_long)
-        self.assertLessEqual(gate.IN_PART, set(tiers.LONG))
+            in_check = self.plan("release-check")
+        self.assertEqual(left_out - in_check, set())
+        self.assertLessEqual({f"unit asan {program}" for program in self.PROGRAMS}, in_check)
+        self.assertLessEqual(gate.IN_PART - {"pure", "virtual"}, set(tiers.GROUPS["release-check"]))
+        self.assertEqual([start for start in tiers.UPGRADES if not any(name.startswith(start) for name in in_check)], [])
 
     def test_the_gate_has_each_promised_test(self):
         left_out = {re.sub("^unit release", "program", name).replace("sim: whole", "sim") for name in self.plan("ci", is_gate=False) - self.plan("ci")}
@@ -580,13 +643,14 @@ class Catalog(unittest.TestCase):
         lines = [f"{suite} {option}" for suite in catalog.ROWS for option in ("", *catalog.variants_of(suite))]
         self.assertCountEqual([suite for line in lines for suite in runner.parse(line.split()).suites], tiers.SUITES)
 
-    def test_former_names_and_groups_name_the_same_suites(self):
-        for former, present in (("history everything", "chaos-checker compile"), ("api-nginx", "api --with nginx"), ("asan-all", "asan --long")):
-            self.assertEqual(runner.parse(former.split()).suites, runner.parse(present.split()).suites)
+    def test_a_variant_and_its_option_name_the_same_suites(self):
+        for variant, option in (("api-nginx", "api --with nginx"), ("asan-all", "asan --long")):
+            self.assertEqual(runner.parse(variant.split()).suites, runner.parse(option.split()).suites)
 
     def test_an_option_that_a_suite_lacks_is_refused(self):
         for line, cause in (("docs --long", "docs does not take --long"), ("api --with apache", "api does not take --with apache"),
-                            ("--long", "needs a suite"), ("tsan --ci", "tsan is not in ci")):
+                            ("--long", "needs a suite"), ("tsan --ci", "tsan is not in ci"),
+                            ("release-check --deadline 5", "belongs to a campaign"), ("defects --deadline 0", "more than 0 minutes")):
             with self.subTest(line), contextlib.redirect_stderr(io.StringIO()) as said:
                 self.assertRaises(SystemExit, runner.parse, line.split())
                 self.assertIn(cause, said.getvalue())

@@ -18,19 +18,26 @@ SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "workflow", "bench", "asan", "fuzz", "sim-rest", "growth", "lab-lengthy", "lab-ci", "released", "doors", "pair",
           "kubernetes", "console-lint", "console-lab", "manual"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
-# In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
-LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth-networks", "histories", "splits", "rollbacks", "repeats", "clocks",
-        "doors", "lab-sharp", "kubernetes", "console-lab",
-        "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "machine-cost",
-        "port-cost", "replay-flips", "lab-lengthy", "lab-ci", "lab-shared", "surroundings", "paper",
-        "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
-        "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
-        "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
-        "guides", "guides-upgraded", "guides-finalized", "oversized", "pair-long", "soak-servers", "soak-pair", "soak-cloud", "soak-routed", "defects"]
+# The release check. Its stages run in this order, and the suites of a stage run side by side.
+RELEASE_STAGES = {
+    "labs": ["compile", "lint-release", "bench", "sim-rest", "histories", "splits", "repeats", "clocks", "oversized", "chaos", "broken-disks",
+             "lab-lengthy", "lab-ci", "lab-shared", "kubernetes", "console-lab", *PROXIED, "opentofu", "manual-browser"],
+    "sanitizers": ["asan-all", "tsan", "doors", "guides", "guides-finalized", "soaks"],
+    "timing": ["lab-sharp", "upgrades", "api-long", "console-long", "growth-ip6", "growth-networks", "pod-change", "tenant-cost", "manager-memory"],
+    "packaging": ["packages", "portable"],
+}
+RELEASE_MINUTES = {"labs": 50, "sanitizers": 85, "timing": 30, "packaging": 15}  # the budget of each stage, on two cores with empty caches
+# Each of these stops at a deadline.
+CAMPAIGNS = ["sim-long", "ownership", "networks", "rollbacks", "replay-flips", "gateway-memory", "machine-cost", "port-cost", "paper", "surroundings",
+             "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "fuzz-long", "lint-all", "cards",
+             "readme", "api-debian13", "distributions", "architectures", "downloads", "guides-upgraded", "pair-long",
+             "soak-servers", "soak-pair", "soak-cloud", "soak-routed", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
-    "long": LONG,
+    "release-check": [suite for stage in RELEASE_STAGES.values() for suite in stage],
+    **RELEASE_STAGES,
+    "campaigns": CAMPAIGNS,
     "deterministic": DETERMINISTIC,
     "steady": STEADY,
     "sharp": SHARP,
@@ -40,12 +47,14 @@ GROUPS = {
     "console": ["console-lint", "console-lab"],
     "proxies": PROXIED,
 }
-SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
-NEED_GUESTS = {"lab-ci", "lab-sharp", "machines", "cards"}  # but not for their part in the gate
+SUITES = list(dict.fromkeys(GROUPS["ci"] + GROUPS["release-check"] + CAMPAIGNS))
+NEED_GUESTS = {"lab-ci", "lab-sharp", "upgrades", "machines", "cards"}  # but not for their part in the gate
 NEED_PEERS = {"port-cost"}
 NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on", "manual-browser"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
-FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz"}  # they use the processors that the sharp tests leave idle
+# The jobs of FILLERS that only calculate use the processors that the suites of MOSTLY_WAITING leave idle.
+FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz", "unit asan", "growth-ip6", "growth-networks", "pod-change"}
+MOSTLY_WAITING = {"lab-sharp", "guides"}
 
 # Suites that are one command, which passes or fails as a whole: the command, its lane, and the targets of the release build that it runs.
 COMMANDS = {
@@ -63,6 +72,7 @@ COMMANDS = {
     "chaos-checker": ("tests/chaos/test-history", CALCULATES, []),
     "format": (".ci/check-format", CALCULATES, []),
     "lint": (".ci/check-lint", CALCULATES, []),
+    "lint-release": (".ci/check-lint --release", CALCULATES, []),
     "lint-all": (".ci/check-lint --all", CALCULATES, []),
     "packages": ("tests/distributions --packages", ALONE, PROGRAMS),
     "portable": ("tests/distributions --portable", ALONE, PROGRAMS),
@@ -74,6 +84,7 @@ COMMANDS = {
     "port-cost": ("tests/bench/port-cost --check --rounds 45", ALONE, [*PROGRAMS, "port-cost-driver"]),
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "downloads": ("tests/test_downloads.py", ALONE, []),
+    "soaks": ("tests/soak/run --minutes 0", ALONE, []),
     "soak-servers": ("tests/soak/run servers", ALONE, []),
     "soak-pair": ("tests/soak/run pair", ALONE, []),
     "soak-cloud": ("tests/soak/run cloud", ALONE, []),
@@ -110,6 +121,8 @@ COMMANDS = {
     "openapi": ("tests/api/check-description", CALCULATES, ["anantactl"]),
     "console-lint": (".ci/check-console", CALCULATES, ["anantactl"]),
 }
+# These commands run once for each of their last arguments, so that an interrupted run loses only one part.
+PARTS = {"soaks": ["servers", "pair", "cloud"], "pair-long": [f"{part}/10" for part in range(1, 11)]}
 # Suites of lab tests: the classes of their tests (tests/lab/classes.py), and the profile of their labs (tests/lab/profiles.py).
 LABS = {
     "lab-steady": (["steady"], "steady"),
@@ -120,9 +133,11 @@ LABS = {
     "noisy": (["steady", "lengthy"], "production"),
     "slow-disks": (["steady", "lengthy"], "slow-disks"),
     "machines": (["long"], "sharp"),
+    "upgrades": (["long"], "sharp"),
     "surroundings": (["pairs"], "steady"),
     "paper": (["paper"], "on-disk"),
 }
+UPGRADES = ("lab test_pair_upgrade.", "lab test_site_upgrade.")  # the part of machines that the release check has
 LAB_BENCHMARKS = {"machines": "card-bench", "paper": "manager-bench"}  # that the tests of a suite run
 # Suites of tests/kubernetes: the class of their tests, and their lane.
 KUBERNETES = {"kubernetes": ("steady", LAB), "kubernetes-long": ("long", ALONE)}
@@ -148,9 +163,6 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures",
-              "downloads", "soak-servers", "soak-cloud", "soak-routed", "soak-pair", "pair-long", "guides", "guides-upgraded", "guides-finalized"}
-LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
 
 
@@ -203,8 +215,8 @@ class Plan:
         self.schedule.finish()
 
     def add(self, suite, jobs):
-        if suite in FILLERS and "lab-sharp" in self.suites:
-            jobs = [dataclasses.replace(job, kind=FILLS) for job in jobs]
+        if suite in FILLERS and self.suites & MOSTLY_WAITING:
+            jobs = [dataclasses.replace(job, kind=FILLS) if job.kind == CALCULATES else job for job in jobs]
         self.schedule.add(suite, jobs)
 
     def install_npm(self):
@@ -212,13 +224,14 @@ class Plan:
 
     def add_commands(self, are_built):
         for suite, (command, lane, targets) in COMMANDS.items():
-            name = f"{suite}: {command}"
-            if suite in self.suites and bool(targets) == are_built and self.report.needs(name):
-                if not targets or self.schedule.build("release", suite, targets):
-                    argv = command.split()
-                    if self.is_gate:
-                        argv += gate.ARGUMENTS.get(suite, [])
-                    self.add(suite, [self.command_job(name, argv, lane, LONGEST_S if suite in HOURS_LONG else TIMEOUT_S)])
+            if suite not in self.suites or bool(targets) != are_built:
+                continue
+            lines = [f"{command} {part}" for part in PARTS[suite]] if suite in PARTS else [command]
+            lines = [line for line in lines if self.report.needs(f"{suite}: {line}")]
+            if lines and (not targets or self.schedule.build("release", suite, targets)):
+                more = gate.ARGUMENTS.get(suite, []) if self.is_gate else []
+                timeout_s = None if suite in CAMPAIGNS else TIMEOUT_S
+                self.add(suite, [self.command_job(f"{suite}: {line}", [*line.split(), *more], lane, timeout_s) for line in lines])
 
     def add_doors(self):
         name = "doors: tests/doors/check"
@@ -245,14 +258,15 @@ class Plan:
             name = f"defects: {path.stem}"
             needs_kubernetes = "lab:'kubernetes " in path.read_text(encoding="utf-8")
             if self.report.needs(name) and (not needs_kubernetes or conda_programs.provide(self.schedule, name, conda_programs.KUBERNETES)):
-                self.add("defects", [self.command_job(name, ["tests/mutate/run", path.stem], ALONE, LONGEST_S)])
+                self.add("defects", [self.command_job(name, ["tests/mutate/run", path.stem], ALONE, timeout_s=None)])
 
     def command_job(self, name, argv, lane, timeout_s=TIMEOUT_S, preset="release"):
         def carry_out():
             env = {**os.environ, "ANANTA_BIN": programs_of(preset)}
             if lane != ALONE:  # some of those enter systems with a /tmp of their own
                 env["TMPDIR"] = tempfile.gettempdir()
-            done = run([*(CALMLY if lane == CALCULATES else []), os.path.join(REPOSITORY, argv[0]), *argv[1:]], timeout_s, env=env)
+            command = [*(CALMLY if lane == CALCULATES else []), os.path.join(REPOSITORY, argv[0]), *argv[1:]]
+            done = run(command, timeout_s, on_line=functools.partial(self.schedule.note_output, name), env=env)
             self.report.add("ok" if done.code == 0 else "FAIL", name, done.seconds, "" if done.code == 0 else done.said)
 
         return Job(name, carry_out, lane, expected_s=60)
@@ -284,6 +298,8 @@ class Plan:
                 self.schedule.add(suite, labs.alone(tests, profile) if profile == "sharp" else labs.side_by_side(tests, profile, where))
 
     def part_of(self, suite, tests):
+        if suite == "upgrades":
+            return [test for test in tests if gate.name_of(test).startswith(UPGRADES)]
         return [test for test in tests if not self.is_gate or gate.has_lab_test(suite, test)]
 
     def gateway_jobs(self, labs):
@@ -336,4 +352,4 @@ class Plan:
 
     def add_units(self, of_preset):
         preset = of_preset or self.preset
-        self.schedule.add(f"unit {preset}", unit.jobs(self.report, preset, self.build_units(of_preset)))
+        self.add(f"unit {preset}", unit.jobs(self.report, preset, self.build_units(of_preset)))

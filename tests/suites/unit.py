@@ -17,7 +17,8 @@ TEST_CPU_S = 120
 CALM_TIMEOUT_FACTOR = 10
 # These repeat the frames of three pure tests in the kernel.
 KERNEL_TWINS = {"test-cache-agent-filters-kernel", "test-cache-first-packets-kernel", "test-cache-mux-filters-kernel"}
-# These take longest in the release build. `tests/run unit` and the long tier run them, but a plain `tests/run` does not, and CI only a few.
+# These take longest in the release build. `tests/run unit` runs them, and the release check does under ASan.
+# A plain `tests/run` leaves them out, and the gate has only a few.
 LENGTHY = {
     *KERNEL_TWINS, "test-manager-cli-names", "test-manager-many-muxes",
     "test-api-callers", "test-api-changes", "test-api-cluster-access", "test-api-private-addresses", "test-api-vips", "test-gateway-upkeep",

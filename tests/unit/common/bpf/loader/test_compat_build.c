@@ -1,4 +1,4 @@
-// What the filters for Linux 5.10 may contain. The long tier loads them into that kernel, and this test needs none.
+// What the filters for Linux 5.10 may contain. A campaign loads them into that kernel, and this test needs none.
 #include <elf.h>
 #include <linux/bpf.h>
 
