@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/networks/leftovers.h"
@@ -15,7 +16,7 @@ static struct ip_addr next_id(const struct paged_array *records)
 	return addr_range_at(&(struct addr_range){ last->id, last->id }, 1);
 }
 
-// The same command may have deleted the network. NULL: the DIP was not a member.
+// Returns the network of which the DIP was a member, or NULL. The same command may have deleted that network.
 static const struct network *find_former_network(const struct cluster_state *s, const struct progress *p,
                                                  const struct ip_addr *dip)
 {
@@ -28,7 +29,8 @@ static const struct network *find_former_network(const struct cluster_state *s, 
 	return nullptr;
 }
 
-// The same command may have given the DIP to a VM of another tenant. Its policy then follows the i-th change.
+// Returns the tenant that the DIP had before the i-th change. The same command may have given the DIP to a VM of
+// another tenant, and the DIP's old policy then follows that change in `undo`.
 static const char *find_former_tenant(const struct cluster_state *s, const struct change_list *undo, uint32_t i)
 {
 	const struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, &undo->items[i].key.addr);
@@ -37,7 +39,7 @@ static const char *find_former_tenant(const struct cluster_state *s, const struc
 	return undo->items[i + 1].is_delete ? "" : undo->items[i + 1].policy->tenant;
 }
 
-// Its leases go with it, or the log would blame them on the DIP's next VM.
+// Deletes the oldest record together with its logged leases, which the log would otherwise blame on the DIP's next VM.
 static int forget_oldest(struct cluster_state *s)
 {
 	const struct former_dip *oldest = store_at(&s->store.former_dips, 0);
@@ -76,26 +78,27 @@ static int record_former_dip(struct cluster_state *s, const struct progress *p, 
 	text_copy(f.tenant, sizeof f.tenant, network != nullptr ? network->tenant : find_former_tenant(s, &p->undo, i));
 	if (network != nullptr && network_to_address(network, &old->dip, &f.address))
 		memcpy(f.network, network->name, sizeof f.network);
-	struct change put = { .key = object_key_of(OBJECT_FORMER_DIP, &f), .former_dip = memory_copy(&f, sizeof f) };
-	int code = put.former_dip != nullptr ? cluster_state_replace(s, &put) : ERR_NO_MEMORY;
-	change_fini(&put);
-	for (int k = 0; code == 0 && k < 2 && has_outdated_record(s, p->now_ms); k++) // two, so that their number can fall
-		code = forget_oldest(s);
-	return code;
+	SCOPED(change_fini) struct change put = { .key = object_key_of(OBJECT_FORMER_DIP, &f) };
+	put.former_dip = memory_copy(&f, sizeof f);
+	if (put.former_dip == nullptr)
+		return ERR_NO_MEMORY;
+	TRY(cluster_state_replace(s, &put));
+	for (int k = 0; k < 2 && has_outdated_record(s, p->now_ms); k++) // two, so that their number can fall
+		TRY(forget_oldest(s));
+	return 0;
 }
 
 int cluster_state_record_former_dips(struct cluster_state *s, const struct progress *p)
 {
-	int code = 0;
 	if (replays_before(&s->store, SCHEMA_SEAMS))
 		return 0;
-	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++) {
+	for (uint32_t i = 0; i < p->undo.n; i++) {
 		const struct change *old = &p->undo.items[i];
 		if (old->key.kind != OBJECT_DIP || old->is_delete)
 			continue;
 		const struct dip_info *now = store_lookup_address(&s->store, &old->key.addr);
 		if (now == nullptr || (!dip_info_is_shared(now) && strcmp(now->vm, old->dip.vm) != 0))
-			code = record_former_dip(s, p, i);
+			TRY(record_former_dip(s, p, i));
 	}
-	return code;
+	return 0;
 }

@@ -3,13 +3,15 @@
 
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/run_rules.h"
 #include "manager/core/trust/rights.h"
 
 #define KEPT_MS (FREED_POLICY_DAYS * 86400000ull)
 
-// A member may get another address when it starts again, so its network stands for the address.
+// Derives the key of a VM's freed policy from its name and address. A member may get another address when it starts
+// again, so its network stands for the address.
 static struct object_key key_of_vm(const struct cluster_state *s, const struct dip_info *dip)
 {
 	const struct network *network = block_index_lookup(&s->index.blocks, &dip->dip);
@@ -24,7 +26,8 @@ static struct object_key key_of_vm(const struct cluster_state *s, const struct d
 	return key;
 }
 
-// One may end for each that begins, so no command takes long and the list stays within its limit.
+// Deletes the oldest freed policy if it has expired or the list is full. Each new policy deletes at most one, so no
+// command takes long and the list stays within its limit.
 static int drop_oldest(struct cluster_state *s, struct progress *p, struct error *err)
 {
 	const struct paged_array *all = &s->store.freed_policies;
@@ -43,11 +46,10 @@ static int drop_oldest(struct cluster_state *s, struct progress *p, struct error
 static int put_copy(struct cluster_state *s, enum object_kind kind, const void *object, struct progress *p,
                     struct error *err)
 {
-	struct change_list copy = {};
-	const int code = change_list_append_copy(&copy, kind, object) != 0 ? error_set(err, ERR_NO_MEMORY, "out of memory")
-	                                                                   : cluster_state_put(s, copy.items, p, err);
-	change_list_fini(&copy);
-	return code;
+	SCOPED(change_list_fini) struct change_list copy = {};
+	if (change_list_append_copy(&copy, kind, object) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return cluster_state_put(s, copy.items, p, err);
 }
 
 int cluster_state_keep_policy(struct cluster_state *s, const struct ip_addr *addr, struct progress *p,
@@ -63,11 +65,12 @@ int cluster_state_keep_policy(struct cluster_state *s, const struct ip_addr *add
 		                          .declared_options = dip->declared_options,
 		                          .policy = *policy };
 	memcpy(freed.host, dip->host, sizeof freed.host);
-	const int code = drop_oldest(s, p, err);
-	return code != 0 ? code : put_copy(s, OBJECT_FREED_POLICY, &freed, p, err);
+	TRY(drop_oldest(s, p, err));
+	return put_copy(s, OBJECT_FREED_POLICY, &freed, p, err);
 }
 
-// Groups may have been deleted since, because the VM was no longer among their members.
+// Stores the policy without the groups that no longer exist. They could be deleted because the VM was no longer among
+// their members.
 static int put_policy(struct cluster_state *s, struct dip_policy *policy, struct progress *p, struct error *err)
 {
 	uint32_t n = 0;
@@ -82,25 +85,24 @@ int cluster_state_revive_policy(struct cluster_state *s, const struct dip_info *
                                 struct dip_info *ret_last, struct progress *p, struct error *err)
 {
 	struct change end = { .key = key_of_vm(s, start), .is_delete = true };
-	struct change kept;
 	if (store_lookup(&s->store, &end.key) == nullptr)
 		return 0;
+	SCOPED(change_fini) struct change kept = {};
 	if (store_get_change(&s->store, &end.key, &kept) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	struct freed_policy *f = kept.freed_policy;
 	const char *tenant = named != nullptr && !named->is_delete ? named->policy->tenant : "";
 	const bool has_other_tenant = tenant[0] != '\0' && strcmp(tenant, f->policy.tenant) != 0;
-	int code = cluster_state_put(s, &end, p, err);
-	if (code == 0 && f->until_ms > p->now_ms && !has_other_tenant) {
-		f->policy.dip = ret_last->dip = start->dip;
-		ret_last->declared = f->declared;
-		ret_last->declared_options = f->declared_options;
-		code = put_policy(s, &f->policy, p, err);
-		// Another host needs the same rights as for a stopped VM that moves to it.
-		const bool takes_over = p->author.role == IDENTITY_AGENT && strcmp(f->host, start->host) != 0;
-		if (code == 0 && takes_over && store_enforces_ownership(&s->store))
-			code = rights_check_takeover(&s->store, &p->author, ret_last, err);
-	}
-	change_fini(&kept);
-	return code;
+	TRY(cluster_state_put(s, &end, p, err));
+	if (f->until_ms <= p->now_ms || has_other_tenant)
+		return 0;
+	f->policy.dip = ret_last->dip = start->dip;
+	ret_last->declared = f->declared;
+	ret_last->declared_options = f->declared_options;
+	TRY(put_policy(s, &f->policy, p, err));
+	// Another host needs the same rights as for a stopped VM that moves to it.
+	const bool takes_over = p->author.role == IDENTITY_AGENT && strcmp(f->host, start->host) != 0;
+	if (takes_over && store_enforces_ownership(&s->store))
+		return rights_check_takeover(&s->store, &p->author, ret_last, err);
+	return 0;
 }

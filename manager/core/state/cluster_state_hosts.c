@@ -1,9 +1,10 @@
 // Hosts that are out of service on purpose: those that await their agent, and those that are drained.
 //
-// A host's drain acts through ordinary drains of its DIPs, which have the cause MOVE_EVACUATION. Their rule holds: the last DIP of an
-// endpoint is not drained. It is looked at again with each command that concerns its VIP.
+// A host's drain acts through ordinary drains of its DIPs, which have the cause MOVE_EVACUATION. Their rule holds: the
+// last DIP of an endpoint is not drained. Such a DIP is checked again with each command that concerns its VIP.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
@@ -47,15 +48,16 @@ int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct pr
 	if (c->is_delete && is_held)
 		return error_set(err, ERR_CONFLICT, "drain: the host of %s is drained; run `anantactl host undrain %s`",
 		                 IP_ADDR_TEXT(&c->key.addr), store_lookup_dip(&s->store, &c->key.addr)->host);
-	// A drain by hand replaces the host's, and so outlasts it. A tenant must not get the right to end an evacuation that way.
+	// A drain by hand replaces the host's drain, and so outlasts it. A tenant must not get the right to end an
+	// evacuation that way.
 	if (!c->is_delete && c->mark.cause[0] == '\0' && (is_held || c->mark.is_of_operator))
 		return cluster_state_put(s, &(struct change){ .key = c->key, .is_delete = true }, p, err);
 	return 0;
 }
 
-// ---- what follows ----
+// ---- consequences of a command ----
 
-// `vips`: gets the VIPs of a new drain; or NULL.
+// Drains a DIP of a drained host, if the rules allow it. Appends the VIPs of a new drain to `vips`, which may be NULL.
 static int drain_dip(struct cluster_state *s, const struct ip_addr *dip, struct addr_list *vips, struct progress *p)
 {
 	struct error refusal = {};
@@ -70,20 +72,20 @@ static int drain_dip(struct cluster_state *s, const struct ip_addr *dip, struct 
 
 int cluster_state_drain_members(struct cluster_state *s, struct addr_list *vips, struct progress *p)
 {
-	int code = 0;
 	if (replays_before(&s->store, SCHEMA_SERVED) || s->n_drained_hosts == 0)
 		return 0;
-	for (uint32_t i = 0, n = vips->n; code == 0 && i < n; i++) {
+	for (uint32_t i = 0, n = vips->n; i < n; i++) {
 		const struct vip_config *vip = store_lookup_vip(&s->store, &vips->items[i]);
-		struct addr_list dips = {};
-		code = vip != nullptr ? addr_list_of_dips(vip, &dips) : 0;
-		for (uint32_t k = 0; code == 0 && k < dips.n; k++)
+		if (vip == nullptr)
+			continue;
+		SCOPED(addr_list_fini) struct addr_list dips = {};
+		TRY(addr_list_of_dips(vip, &dips));
+		for (uint32_t k = 0; k < dips.n; k++)
 			if (is_on_drained_host(s, &dips.items[k]))
-				code = drain_dip(s, &dips.items[k], vips, p);
-		addr_list_fini(&dips);
+				TRY(drain_dip(s, &dips.items[k], vips, p));
 	}
 	addr_list_make_set(vips);
-	return code;
+	return 0;
 }
 
 static int follow_host(struct cluster_state *s, const struct change *old, struct progress *p)
@@ -96,19 +98,18 @@ static int follow_host(struct cluster_state *s, const struct change *old, struct
 	}
 	if (host == nullptr || old->is_delete || host->drain == old->node.drain)
 		return 0;
-	int code = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_attached(s, host->name, &i)) != nullptr;) {
+	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, host->name, &i)) != nullptr;) {
 		const struct store_mark *drain = store_lookup_evacuation(&s->store, &dip->dip);
 		if (host->drain != HOST_IN_SERVICE)
-			code = drain_dip(s, &dip->dip, nullptr, p);
+			TRY(drain_dip(s, &dip->dip, nullptr, p));
 		else if (drain != nullptr)
-			code = cluster_state_touch(s, &(struct change){ .key = drain->key, .is_delete = true }, p);
+			TRY(cluster_state_touch(s, &(struct change){ .key = drain->key, .is_delete = true }, p));
 	}
-	return code;
+	return 0;
 }
 
-// Has the command brought the DIP to its host, or undrained it?
+// Returns true if the command has brought the DIP to its host, or has undrained it.
 static bool has_returned(const struct cluster_state *s, const struct change *old, const struct dip_info *dip)
 {
 	if (old->key.kind == OBJECT_DIP)
@@ -137,13 +138,14 @@ static int end_evacuation(struct cluster_state *s, const struct change *old, str
 
 int cluster_state_follow_hosts(struct cluster_state *s, struct progress *p)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && !replays_before(&s->store, SCHEMA_SERVED) && i < p->undo.n; i++) {
+	if (replays_before(&s->store, SCHEMA_SERVED))
+		return 0;
+	for (uint32_t i = 0; i < p->undo.n; i++) {
 		const struct change *old = &p->undo.items[i];
 		if (old->key.kind == OBJECT_HOST)
-			code = follow_host(s, old, p);
+			TRY(follow_host(s, old, p));
 		else if (old->key.kind == OBJECT_DIP || old->key.kind == OBJECT_DRAIN)
-			code = end_evacuation(s, old, p);
+			TRY(end_evacuation(s, old, p));
 	}
-	return code;
+	return 0;
 }

@@ -1,4 +1,5 @@
 // Applies the decisions about locators (manager/core/state/locator_rules.h).
+#include "common/base/scope.h"
 #include "manager/core/state/locator_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 
@@ -26,22 +27,21 @@ static int put_rests(struct cluster_state *s, const struct change *c, struct pro
 {
 	struct change rests[DIP_LOCATORS];
 	const uint32_t n = list_rests(s, &c->key.addr, c->is_delete ? nullptr : &c->dip, rests);
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < n; i++)
-		code = cluster_state_put(s, &rests[i], p, err);
-	return code;
+	for (uint32_t i = 0; i < n; i++)
+		TRY(cluster_state_put(s, &rests[i], p, err));
+	return 0;
 }
 
 int cluster_state_put_dip(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const struct dip_info *old = store_lookup_address(&s->store, &c->key.addr);
-	int code = c->is_delete ? 0 : locator_rules_resolve(&s->store, &s->index, old, &c->dip, err);
-	if (code == 0)
-		code = put_rests(s, c, p, err);
-	return code != 0 ? code : cluster_state_put_as_is(s, c, p, err);
+	if (!c->is_delete)
+		TRY(locator_rules_resolve(&s->store, &s->index, old, &c->dip, err));
+	TRY(put_rests(s, c, p, err));
+	return cluster_state_put_as_is(s, c, p, err);
 }
 
-// What follows from a command never starts a member or prepares its move, so nothing is refused.
+// A change that merely follows from a command never starts a member or prepares its move, so nothing is refused.
 int cluster_state_touch_locators(struct cluster_state *s, struct change *c, struct progress *p)
 {
 	struct change rests[DIP_LOCATORS];
@@ -63,8 +63,8 @@ static int take_step(struct cluster_state *s, const struct dip_info *step, struc
 	struct change put = { .key = object_key_of(OBJECT_DIP, old), .dip = *old };
 	if (!locator_rules_advance(&s->store, &s->index, &put.dip) || put.dip.locator_stage != step->locator_stage)
 		return 0;
-	const int code = put_rests(s, &put, p, err);
-	return code != 0 ? code : cluster_state_put_as_is(s, &put, p, err);
+	TRY(put_rests(s, &put, p, err));
+	return cluster_state_put_as_is(s, &put, p, err);
 }
 
 static int end_rest(struct cluster_state *s, const struct change *c, struct progress *p, struct error *err)

@@ -17,15 +17,15 @@ static int release_idle_blocks(struct cluster_state *s, bool is_v4, uint32_t n, 
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct block_rest *oldest;
-	int code = 0;
-	while (code == 0 && n-- > 0 && (oldest = network_rules_find_oldest_idle(&facts, is_v4)) != nullptr) {
+	while (n-- > 0 && (oldest = network_rules_find_oldest_idle(&facts, is_v4)) != nullptr) {
 		struct change end = { .key = object_key_of(OBJECT_BLOCK_REST, oldest), .is_delete = true };
-		code = cluster_state_put(s, &end, p, err);
+		TRY(cluster_state_put(s, &end, p, err));
 	}
-	return code;
+	return 0;
 }
 
-// A large subnet may need many idle blocks. Their number doubles, so that there are few searches.
+// Allocates the block of the i-th subnet, and releases idle blocks until it fits. A large subnet may need many of them,
+// so their number doubles with each try, which keeps the searches few.
 static int allocate_block(struct cluster_state *s, struct network *network, uint32_t i, struct progress *p,
                           struct error *err)
 {
@@ -45,9 +45,9 @@ int cluster_state_end_block_rest(struct cluster_state *s, struct change *c, stru
 	if (rest == nullptr || rest->block.bits == 0 || replays_before(&s->store, SCHEMA_SEAMS))
 		return cluster_state_put(s, c, p, err);
 	struct change idle = { .key = c->key, .block_rest = { .block = rest->block, .version = s->store.version + 1 } };
-	const int code = cluster_state_put(s, &idle, p, err);
-	if (code != 0 || addr_index_size(&s->index.idle_blocks) <= IDLE_BLOCKS_MAX)
-		return code;
+	TRY(cluster_state_put(s, &idle, p, err));
+	if (addr_index_size(&s->index.idle_blocks) <= IDLE_BLOCKS_MAX)
+		return 0;
 	const struct addr_pair *median = addr_index_pair(&s->index.idle_blocks, IDLE_BLOCKS_MAX / 2);
 	return release_idle_blocks(s, ip_addr_is_v4(&median->addr), 1, p, err); // of the family that has more
 }
@@ -56,19 +56,17 @@ int cluster_state_take_network(struct cluster_state *s, struct change *c, struct
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	struct block_rest rests[LIMIT_SUBNETS];
-	int code = network_rules_check(&facts, c, p->author.role == IDENTITY_TENANT, err);
-	for (uint32_t i = 0; code == 0 && !c->is_delete && i < c->network->n_blocks; i++)
+	TRY(network_rules_check(&facts, c, p->author.role == IDENTITY_TENANT, err));
+	for (uint32_t i = 0; !c->is_delete && i < c->network->n_blocks; i++)
 		if (c->network->blocks[i].bits == 0)
-			code = allocate_block(s, c->network, i, p, err);
-	if (code != 0)
-		return code;
+			TRY(allocate_block(s, c->network, i, p, err));
 	const uint32_t n = network_rules_list_freed(&s->store, c, rests);
-	code = cluster_state_put(s, c, p, err);
-	for (uint32_t i = 0; code == 0 && i < n; i++) {
+	TRY(cluster_state_put(s, c, p, err));
+	for (uint32_t i = 0; i < n; i++) {
 		struct change put = { .key = object_key_of(OBJECT_BLOCK_REST, &rests[i]), .block_rest = rests[i] };
-		code = cluster_state_put(s, &put, p, err);
+		TRY(cluster_state_put(s, &put, p, err));
 	}
-	return code;
+	return 0;
 }
 
 int cluster_state_put_member_policy(struct cluster_state *s, const struct ip_addr *dip, struct progress *p,
@@ -76,14 +74,11 @@ int cluster_state_put_member_policy(struct cluster_state *s, const struct ip_add
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct network *network = block_index_lookup(facts.blocks, dip);
-	struct change policy = { .key = object_key_of_addr(OBJECT_DIP_POLICY, dip), .is_delete = true };
 	if (network == nullptr || strcmp(store_owner(&s->store, dip), network->tenant) == 0)
 		return 0;
-	int code = member_rules_complete_policy(&facts, &policy, err);
-	if (code == 0)
-		code = cluster_state_put(s, &policy, p, err);
-	change_fini(&policy);
-	return code;
+	SCOPED(change_fini) struct change policy = { .key = object_key_of_addr(OBJECT_DIP_POLICY, dip), .is_delete = true };
+	TRY(member_rules_complete_policy(&facts, &policy, err));
+	return cluster_state_put(s, &policy, p, err);
 }
 
 // ---- requests that name a network ----
@@ -93,7 +88,7 @@ static bool is_at_interface(const struct dip_info *member, const struct dip_info
 	return strcmp(member->host, request->host) == 0 && strcmp(member->interface, request->interface) == 0;
 }
 
-// Does the request attach a NIC that has no address in the network, and leave the choice to the managers?
+// Returns true if the request attaches a NIC that has no address in the network, and lets the managers choose one.
 static bool is_unknown_nic(const struct network_facts *f, const struct network *network, const struct dip_info *request)
 {
 	const bool is_attachment = request->move.step == MOVE_NONE || request->move.step == MOVE_START;
@@ -102,7 +97,8 @@ static bool is_unknown_nic(const struct network_facts *f, const struct network *
 	return member_rules_next_of_vm(f, network, request, &(struct ip_addr){ { 0 } }) == nullptr;
 }
 
-// On the request's own host, a port without a VM may belong to a NIC that was started a moment ago.
+// Returns true if the member's NIC no longer runs. On the request's own host, a port without a VM does not prove that,
+// since it may belong to a NIC that was started a moment ago.
 static bool has_ended(const struct store *store, const struct dip_info *member, const struct dip_info *request)
 {
 	if (member->is_stopped)
@@ -112,8 +108,8 @@ static bool has_ended(const struct store *store, const struct dip_info *member, 
 	return strcmp(member->host, request->host) != 0 && run_rules_is_stale(store, member);
 }
 
-// A rebuilt VM has new MACs. Each replaces the VM's NIC at the same interface, or else the oldest one that has ended.
-// Returns a member of that NIC. NULL: the request replaces none.
+// Returns a member of the NIC that the request replaces, or NULL. A rebuilt VM has new MACs. Each new NIC replaces the
+// VM's NIC at the same interface, or else the oldest NIC that has ended.
 static const struct dip_info *find_replaced_nic(const struct network_facts *f, const struct network *network,
                                                 const struct dip_info *request)
 {
@@ -131,7 +127,7 @@ static const struct dip_info *find_replaced_nic(const struct network_facts *f, c
 	return oldest;
 }
 
-// The request with the MAC by which the state knows its NIC.
+// Returns a copy of the request with the MAC by which the state knows its NIC.
 static struct dip_info with_known_mac(const struct network_facts *f, const struct network *network,
                                       const struct dip_info *request)
 {
@@ -142,7 +138,7 @@ static struct dip_info with_known_mac(const struct network_facts *f, const struc
 	return known;
 }
 
-// The DIPs that a request without an address means. A VM that starts gets one of each family.
+// Lists the DIPs to which a request without an address applies. A VM that starts gets a DIP of each family.
 static int list_vm_members(const struct network_facts *f, const struct network *network, const struct dip_info *request,
                            struct addr_list *dips, struct error *err)
 {
@@ -182,7 +178,7 @@ static int list_members(const struct network_facts *f, const struct network *net
 	return addr_list_append(dips, &dip) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
-// Takes a copy of the request, and of its policy if that is not NULL, for one DIP.
+// Applies a copy of the request to one DIP, followed by a copy of `policy` unless that is NULL.
 static int take_for_member(struct cluster_state *s, const struct change *request, const struct change *policy,
                            const struct ip_addr *dip, struct progress *p, struct error *err)
 {
@@ -230,12 +226,11 @@ int cluster_state_take_members(struct cluster_state *s, const struct change *req
 	struct change step = *request;
 	if (replaced != nullptr && is_at_interface(replaced, &request->dip))
 		step.dip.move.takes_interface = true; // from the NIC's other addresses, which still have the old MAC
-	struct addr_list dips = {};
-	int code = list_members(&facts, network, &request->dip, &dips, err);
-	for (uint32_t i = 0; code == 0 && i < dips.n; i++)
-		code = take_for_member(s, &step, policy, &dips.items[i], p, err);
-	addr_list_fini(&dips);
-	return code;
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	TRY(list_members(&facts, network, &request->dip, &dips, err));
+	for (uint32_t i = 0; i < dips.n; i++)
+		TRY(take_for_member(s, &step, policy, &dips.items[i], p, err));
+	return 0;
 }
 
 void cluster_state_get_members(const struct cluster_state *s, const struct identity *reader,
@@ -281,7 +276,8 @@ struct naming {
 	const struct network_map *former; // instead: the networks before the command, of which only freed blocks count
 };
 
-// NULL: the address stays. An operator needs the tenant, too, if several have a network of this name.
+// Formats a DIP as its private address and network, or returns NULL if the text is to keep the DIP. An operator needs
+// the tenant, too, if several tenants have a network of this name.
 static const char *format_member(const struct naming *n, const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES])
 {
 	const struct cluster_state *s = n->state;
@@ -297,7 +293,8 @@ static const char *format_member(const struct naming *n, const struct ip_addr *a
 	return network_format_dip(network, addr, is_ambiguous && rights_has_network(&s->store, n->reader, ""), buf);
 }
 
-// Cuts what no longer fits. `size` is at most ERROR_TEXT_BYTES.
+// Replaces the DIPs of members in `text` with their private addresses, and truncates the text if it no longer fits.
+// `size` is at most ERROR_TEXT_BYTES.
 static void name_members(const struct naming *n, char *text, size_t size)
 {
 	char member[MEMBER_TEXT_BYTES];
@@ -323,27 +320,25 @@ void cluster_state_name_members(const struct cluster_state *s, const struct iden
 
 int cluster_state_name_former_members(struct cluster_state *s, const struct progress *p)
 {
-	struct network_map former = {};
-	const struct naming naming = { .state = s, .former = &former };
-	struct paged_array networks = {};
+	SCOPED(paged_array_fini) struct paged_array networks = {};
 	bool has_rest = false;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++) {
+	for (uint32_t i = 0; i < p->undo.n; i++) {
 		const struct change *old = &p->undo.items[i];
 		has_rest |= old->key.kind == OBJECT_BLOCK_REST && old->is_delete;
 		if (old->key.kind == OBJECT_NETWORK && !old->is_delete)
-			code = paged_array_insert(&networks, networks.n, old->network);
+			TRY(paged_array_insert(&networks, networks.n, old->network));
 	}
-	if (code == 0 && has_rest)
-		code = network_map_fill(&former, &networks);
-	for (uint32_t i = 0; code == 0 && has_rest && i < s->events.n; i++) {
+	if (!has_rest)
+		return 0;
+	SCOPED(network_map_fini) struct network_map former = {};
+	TRY(network_map_fill(&former, &networks));
+	const struct naming naming = { .state = s, .former = &former };
+	for (uint32_t i = 0; i < s->events.n; i++) {
 		struct cluster_event *e = &s->events.items[i];
 		const struct event_object object = event_object_of_replicated(e, s->store.schema);
 		if (!event_object_is_name(&object))
 			name_members(&naming, e->object, sizeof e->object);
 		name_members(&naming, e->cause, sizeof e->cause);
 	}
-	network_map_fini(&former);
-	paged_array_fini(&networks);
-	return code;
+	return 0;
 }

@@ -1,4 +1,6 @@
-// Changes of VIPs and pools: allocation, and the rests that follow. Rests change like any object, so a refusal takes them back.
+// Changes of VIPs and pools: allocation, and the rests (hold-downs) of freed addresses. Rests change like any object,
+// so a refusal takes them back.
+#include "common/base/scope.h"
 #include "common/model/objects/announced.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/networks/member_rules.h"
@@ -11,7 +13,7 @@ static int put_rest(struct cluster_state *s, const struct pool_rest *rest, struc
 	return cluster_state_put(s, &(struct change){ .key = object_key_of(OBJECT_REST, rest), .rest = *rest }, p, err);
 }
 
-// NULL is fine.
+// Deletes a rest. Does nothing if `rest` is NULL.
 static int drop_rest(struct cluster_state *s, const struct pool_rest *rest, struct progress *p, struct error *err)
 {
 	if (rest == nullptr)
@@ -31,11 +33,12 @@ static int begin_rest(struct cluster_state *s, const struct vip_config *vip, str
 	memcpy(rest.tenant, vip->tenant, sizeof rest.tenant);
 	memcpy(rest.name, vip->name, sizeof rest.name);
 	const struct paged_array *all = &s->index.pools.rests[RESTS_OF_CLUSTER];
-	const int code = all->n >= LIMIT_RESTS ? drop_rest(s, store_at(all, 0), p, err) : 0;
-	return code != 0 ? code : put_rest(s, &rest, p, err);
+	if (all->n >= LIMIT_RESTS)
+		TRY(drop_rest(s, store_at(all, 0), p, err));
+	return put_rest(s, &rest, p, err);
 }
 
-// A term about the unplaced address holds for the address that the VIP has got.
+// Applies a precondition about the unplaced address to the address that the VIP has been given.
 static int check_expected(const struct cluster_state *s, const struct ip_addr *unplaced, const struct change *c,
                           const struct progress *p, struct error *err)
 {
@@ -47,20 +50,19 @@ static int check_expected(const struct cluster_state *s, const struct ip_addr *u
 	return cluster_state_check_terms(s, &(struct command_terms){ .expects = { 1, 1, &expect } }, &c->key, err);
 }
 
-static int place(const struct cluster_state *s, const struct pool_request *r, struct change *c,
-                 const struct progress *p, struct error *err)
+static int place_vip(const struct cluster_state *s, const struct pool_request *r, struct change *c,
+                     const struct progress *p, struct error *err)
 {
 	const struct ip_addr unplaced = c->vip->vip;
 	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
-	int code = vip_config_validate(c->vip, err);
-	if (code == 0 && c->vip->is_private && pool_index_lookup_vip(&s->index.pools, c->vip) == nullptr)
-		code = member_rules_place_vip(&networks, c->vip, err);
-	else if (code == 0)
-		code = pool_rules_place(r, c->vip, err);
+	TRY(vip_config_validate(c->vip, err));
+	const bool is_in_network = c->vip->is_private && pool_index_lookup_vip(&s->index.pools, c->vip) == nullptr;
+	const int code = is_in_network ? member_rules_place_vip(&networks, c->vip, err) : pool_rules_place(r, c->vip, err);
 	c->key.addr = c->vip->vip;
-	if (code == 0)
-		code = cluster_state_check_rights(s, c, p, err);
-	return code != 0 ? code : check_expected(s, &unplaced, c, p, err);
+	if (code != 0)
+		return code;
+	TRY(cluster_state_check_rights(s, c, p, err));
+	return check_expected(s, &unplaced, c, p, err);
 }
 
 static int prepare_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
@@ -71,36 +73,34 @@ static int prepare_put(struct cluster_state *s, struct change *c, struct progres
 		                            .n_vips = state_index_usage(&s->index, c->vip->tenant)->counts.n[QUOTA_VIPS],
 		                            .is_of_tenant = p->author.role == IDENTITY_TENANT,
 		                            .terms = p->terms };
-	int code = vip_is_unplaced(c->vip) ? place(s, &r, c, p, err) : 0;
-	if (code == 0)
-		code = pool_rules_check_membership(&r, c->vip, err);
-	if (code == 0)
-		code = rules_check_change(s, c, p->now_ms, err);
-	if (code == 0)
-		code = pool_rules_check_vip(&r, c->vip, err);
-	return code != 0 ? code : drop_rest(s, store_lookup_rest(&s->store, &c->key.addr), p, err);
+	if (vip_is_unplaced(c->vip))
+		TRY(place_vip(s, &r, c, p, err));
+	TRY(pool_rules_check_membership(&r, c->vip, err));
+	TRY(rules_check_change(s, c, p->now_ms, err));
+	TRY(pool_rules_check_vip(&r, c->vip, err));
+	return drop_rest(s, store_lookup_rest(&s->store, &c->key.addr), p, err);
 }
 
-// Rests end with their addresses, and last no longer than the pool says now. `next` is NULL for a deletion.
+// Ends the rests of the addresses that leave the pool, and shortens the others to the pool's new rest time. `next` is
+// NULL if the pool is deleted.
 static int trim_rests(struct cluster_state *s, const struct addr_range *old, const struct pool *next,
                       struct progress *p, struct error *err)
 {
 	const struct object_key first = object_key_of_addr(OBJECT_REST, &old->first);
-	int code = 0;
-	for (uint32_t i = store_seek(&s->store.rests, &first); code == 0 && i < s->store.rests.n;) {
+	for (uint32_t i = store_seek(&s->store.rests, &first); i < s->store.rests.n;) {
 		struct pool_rest rest = *(const struct pool_rest *)store_at(&s->store.rests, i);
 		if (ip_addr_compare(&rest.addr, &old->last) > 0)
 			break;
 		if (next == nullptr || !pool_has_addr(next, &rest.addr)) {
-			code = drop_rest(s, &rest, p, err);
+			TRY(drop_rest(s, &rest, p, err));
 			continue;
 		}
 		const uint64_t latest_ms = p->now_ms + next->rest_s * 1000ULL;
 		rest.until_ms = rest.until_ms < latest_ms ? rest.until_ms : latest_ms;
-		code = put_rest(s, &rest, p, err);
+		TRY(put_rest(s, &rest, p, err));
 		i++;
 	}
-	return code;
+	return 0;
 }
 
 int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
@@ -109,13 +109,13 @@ int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, st
 		announced_forget(c->vip);
 	if (c->key.kind == OBJECT_VIP && !c->is_delete && !replays_before(&s->store, SCHEMA_SITES))
 		return prepare_put(s, c, p, err);
-	int code = rules_check_change(s, c, p->now_ms, err);
-	if (code == 0 && c->key.kind == OBJECT_VIP && c->is_delete)
+	TRY(rules_check_change(s, c, p->now_ms, err));
+	if (c->key.kind == OBJECT_VIP && c->is_delete)
 		return begin_rest(s, store_lookup_vip(&s->store, &c->key.addr), p, err);
 	const struct pool *old = c->key.kind == OBJECT_POOL ? store_lookup_pool(&s->store, c->key.name) : nullptr;
-	for (uint32_t i = 0; code == 0 && old != nullptr && i < old->n_ranges; i++)
-		code = trim_rests(s, &old->ranges[i], c->is_delete ? nullptr : c->pool, p, err);
-	return code;
+	for (uint32_t i = 0; old != nullptr && i < old->n_ranges; i++)
+		TRY(trim_rests(s, &old->ranges[i], c->is_delete ? nullptr : c->pool, p, err));
+	return 0;
 }
 
 // ---- advertisements ----
@@ -167,8 +167,8 @@ int cluster_state_follow_pools(struct cluster_state *s, struct progress *p)
 			continue;
 		const struct pool *before = undo->is_delete ? nullptr : undo->pool;
 		const struct pool *after = store_lookup_pool(&s->store, undo->key.name);
-		if (touch_vips(s, before, after, p) != 0 || touch_vips(s, after, before, p) != 0)
-			return ERR_NO_MEMORY;
+		TRY(touch_vips(s, before, after, p));
+		TRY(touch_vips(s, after, before, p));
 	}
 	return s->store.pools.n > 0 && has_touched_muxes(p) ? touch_routed_holders(s, p) : 0;
 }

@@ -1,6 +1,7 @@
 // Applies the changes of shared addresses, and keeps them with their holders (sharing_rules.h).
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/rules.h"
@@ -27,7 +28,8 @@ static bool has_limits_of_holder(const struct store *store, const struct dip_inf
 	return own->egress_pps == of_holder->egress_pps && own->egress_bps == of_holder->egress_bps;
 }
 
-// The address gets the tenant and groups of `model`, and its holder's limits, which a VM could otherwise escape.
+// Gives the shared address the tenant and groups of `model`, and the egress limits of its holder, which a VM could
+// otherwise escape.
 static int put_policy(struct cluster_state *s, const struct dip_info *dip, const struct ip_addr *model,
                       struct progress *p, struct error *err)
 {
@@ -37,28 +39,26 @@ static int put_policy(struct cluster_state *s, const struct dip_info *dip, const
 	policy.egress_pps = of_holder->egress_pps;
 	policy.egress_bps = of_holder->egress_bps;
 	struct change borrowed = { .key = object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip), .policy = &policy };
-	struct change c;
+	SCOPED(change_fini) struct change c = {};
 	borrowed.is_delete = fields_equal(&dip_policy_record, &policy, &(struct dip_policy){ .dip = dip->dip });
 	if (change_copy(&borrowed, &c) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	const int code = cluster_state_put(s, &c, p, err);
-	change_fini(&c);
-	return code;
+	return cluster_state_put(s, &c, p, err);
 }
 
 // ---- changes of a shared address ----
 
-// A new address starts with the groups of the first sharer, or it would open a VM that they protect.
+// Sets the sharers of an address. A new address starts with the security groups of the first sharer, or it would expose
+// a VM that those groups protect.
 static int take_set(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
 {
 	const struct dip_info *old = store_lookup_address(&s->store, &dip.dip);
 	const bool is_new = old == nullptr || !dip_info_is_shared(old);
-	int code = sharing_resolve_set(&s->store, &s->index, &dip, err);
-	if (code == 0 && is_new)
-		code = rules_check_unused(s, &dip.dip, err);
-	if (code == 0)
-		code = put_dip(s, &dip, p, err);
-	return code != 0 ? code : put_policy(s, &dip, is_new ? dip.sharing.sharers : &dip.dip, p, err);
+	TRY(sharing_resolve_set(&s->store, &s->index, &dip, err));
+	if (is_new)
+		TRY(rules_check_unused(s, &dip.dip, err));
+	TRY(put_dip(s, &dip, p, err));
+	return put_policy(s, &dip, is_new ? dip.sharing.sharers : &dip.dip, p, err);
 }
 
 static int take_claim(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
@@ -95,43 +95,41 @@ int cluster_state_take_sharing(struct cluster_state *s, struct change *c, struct
 
 static int follow_address(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
 {
-	int code = sharing_follow_sharers(&s->store, &dip, err);
-	if (code == 0)
-		code = put_dip(s, &dip, p, err);
-	if (code != 0 || !dip_info_is_shared(&dip) || has_limits_of_holder(&s->store, &dip))
-		return code;
+	TRY(sharing_follow_sharers(&s->store, &dip, err));
+	TRY(put_dip(s, &dip, p, err));
+	if (!dip_info_is_shared(&dip) || has_limits_of_holder(&s->store, &dip))
+		return 0;
 	return put_policy(s, &dip, &dip.dip, p, err);
 }
 
-// An address leaves the index when the sharer leaves its list, so the walk needs a copy.
+// Updates the addresses that a DIP shares. The walk needs a copy of them, because an address leaves the index when the
+// sharer leaves its list.
 static int follow_sharer(struct cluster_state *s, const struct ip_addr *sharer, struct progress *p, struct error *err)
 {
 	struct ip_addr addrs[LIMIT_SHARED_PER_DIP];
 	uint32_t n = 0;
 	uint32_t at = 0;
-	int code = 0;
 	for (const struct dip_info *dip;
 	     n < LIMIT_SHARED_PER_DIP && (dip = sharing_next_address(&s->store, &s->index, sharer, &at)) != nullptr;)
 		addrs[n++] = dip->dip;
-	for (uint32_t i = 0; code == 0 && i < n; i++)
-		code = follow_address(s, *store_lookup_address(&s->store, &addrs[i]), p, err);
-	return code;
+	for (uint32_t i = 0; i < n; i++)
+		TRY(follow_address(s, *store_lookup_address(&s->store, &addrs[i]), p, err));
+	return 0;
 }
 
 int cluster_state_follow_sharers(struct cluster_state *s, uint32_t first_undo, struct progress *p, struct error *err)
 {
-	int code = 0;
-	for (uint32_t i = first_undo, end = p->undo.n; code == 0 && i < end; i++) {
+	for (uint32_t i = first_undo, end = p->undo.n; i < end; i++) {
 		const struct object_key key = p->undo.items[i].key;
 		if (key.kind != OBJECT_DIP && key.kind != OBJECT_DIP_POLICY)
 			continue;
 		const struct dip_info *dip = store_lookup_address(&s->store, &key.addr);
 		if (dip == nullptr || !dip_info_is_shared(dip))
-			code = follow_sharer(s, &key.addr, p, err);
+			TRY(follow_sharer(s, &key.addr, p, err));
 		else if (key.kind == OBJECT_DIP_POLICY && !has_limits_of_holder(&s->store, dip))
-			code = error_set(err, ERR_CONFLICT, "dip: a shared address has the egress limits of the VM that holds it");
+			return error_set(err, ERR_CONFLICT, "dip: a shared address has the egress limits of the VM that holds it");
 		else
-			code = follow_address(s, *dip, p, err);
+			TRY(follow_address(s, *dip, p, err));
 	}
-	return code;
+	return 0;
 }

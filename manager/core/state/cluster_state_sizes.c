@@ -1,6 +1,7 @@
-// The quotas of tenants, and the limits on all documents together. Only growth is refused, so whatever is beyond a bound can still be changed.
+// The quotas of tenants, and the limits on all documents together. Only growth is refused, so documents that exceed a
+// bound can still be changed.
 // Cost: the VIPs and groups that the command changes.
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/objects/behaviours.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -11,6 +12,11 @@ struct growth {
 	struct name_table tenants; // struct tenant_usage
 	struct tenant_usage total;
 };
+
+static void growth_fini(struct growth *g)
+{
+	name_table_fini(&g->tenants);
+}
 
 static bool grows_beyond(uint64_t growth, uint64_t n, uint64_t most)
 {
@@ -36,8 +42,8 @@ static int add_change(struct growth *g, const struct store *store, const struct 
 		return 0;
 	const void *now = kind == OBJECT_VIP ? (const void *)store_lookup_vip(store, &old->key.addr)
 	                                     : store_lookup_group(store, &old->key.addr);
-	const int code = add_document(g, kind, old->is_delete ? nullptr : old->owned, -1);
-	return code != 0 ? code : add_document(g, kind, now, 1);
+	TRY(add_document(g, kind, old->is_delete ? nullptr : old->owned, -1));
+	return add_document(g, kind, now, 1);
 }
 
 static int check_counts(const struct cluster_state *s, const struct tenant_usage *growth, struct error *err)
@@ -83,24 +89,24 @@ static int check_growth(const struct cluster_state *s, const struct growth *g, c
                         struct error *err)
 {
 	const bool has_default = author->role == IDENTITY_TENANT && replay_has(&s->store, BEHAVIOUR_DEFAULT_BYTE_QUOTA);
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < g->tenants.n; i++)
-		code = check_counts(s, g->tenants.items[i], err);
-	for (uint32_t i = 0; code == 0 && !replays_before(&s->store, SCHEMA_OWNERS) && i < g->tenants.n; i++)
-		code = check_bytes(s, g->tenants.items[i], has_default ? SHARE_DOCUMENTS_MB : 0, err);
-	return code != 0 || replays_before(&s->store, SCHEMA_SCALE) ? code : check_cluster(&s->index.total, &g->total, err);
+	for (uint32_t i = 0; i < g->tenants.n; i++)
+		TRY(check_counts(s, g->tenants.items[i], err));
+	for (uint32_t i = 0; !replays_before(&s->store, SCHEMA_OWNERS) && i < g->tenants.n; i++)
+		TRY(check_bytes(s, g->tenants.items[i], has_default ? SHARE_DOCUMENTS_MB : 0, err));
+	return replays_before(&s->store, SCHEMA_SCALE) ? 0 : check_cluster(&s->index.total, &g->total, err);
 }
 
 int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err)
 {
-	struct growth growth = {};
 	struct old_vips old = {};
-	int code = cluster_state_collect_old_vips(&p->undo, &old);
-	for (uint32_t i = 0; code == 0 && i < old.n; i++)
-		if (i == 0 || !ip_addr_equal(&old.items[i]->key.addr, &old.items[i - 1]->key.addr))
-			code = add_change(&growth, &s->store, old.items[i]);
-	code = code == 0 ? check_growth(s, &growth, &p->author, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
-	memory_free(old.items);
-	name_table_fini(&growth.tenants);
-	return code;
+	if (cluster_state_collect_old_vips(&p->undo, &old) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	SCOPED_MEMORY const struct change **items = old.items;
+	SCOPED(growth_fini) struct growth growth = {};
+	for (uint32_t i = 0; i < old.n; i++) {
+		const bool is_first = i == 0 || !ip_addr_equal(&items[i]->key.addr, &items[i - 1]->key.addr);
+		if (is_first && add_change(&growth, &s->store, items[i]) != 0)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+	}
+	return check_growth(s, &growth, &p->author, err);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/state/addr_list.h"
 
@@ -9,14 +10,15 @@
 
 static bool has_own_dips(const struct store *store, const struct vip_config *vip)
 {
-	struct addr_list dips = {};
-	bool are_own = addr_list_of_dips(vip, &dips) == 0;
-	for (uint32_t i = 0; are_own && i < dips.n; i++) {
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	if (addr_list_of_dips(vip, &dips) != 0)
+		return false;
+	for (uint32_t i = 0; i < dips.n; i++) {
 		const char *owner = store_owner(store, &dips.items[i]);
-		are_own = owner[0] == '\0' || strcmp(owner, vip->tenant) == 0;
+		if (owner[0] != '\0' && strcmp(owner, vip->tenant) != 0)
+			return false;
 	}
-	addr_list_fini(&dips);
-	return are_own;
+	return true;
 }
 
 bool vip_is_healthy(const struct store *store, const struct vip_config *vip)
@@ -33,8 +35,8 @@ static int compare_graded(const void *vip, const void *item)
 static int mark_vip_dirty(struct cluster_state *s, const struct ip_addr *vip)
 {
 	if (store_lookup_vip(&s->store, vip) != nullptr) {
-		const int code = addr_index_insert(&s->doubted, DIRTY_VIPS_KEY, vip);
-		return code != 0 ? code : addr_index_insert(&s->doubted, UNGRADED_KEY, vip);
+		TRY(addr_index_insert(&s->doubted, DIRTY_VIPS_KEY, vip));
+		return addr_index_insert(&s->doubted, UNGRADED_KEY, vip);
 	}
 	addr_index_remove(&s->doubted, DIRTY_VIPS_KEY, vip);
 	addr_index_remove(&s->doubted, UNGRADED_KEY, vip);
@@ -44,11 +46,10 @@ static int mark_vip_dirty(struct cluster_state *s, const struct ip_addr *vip)
 
 static int mark_holders_dirty(struct cluster_state *s, const struct ip_addr *dip)
 {
-	int code = 0;
 	uint32_t i = 0;
-	for (const struct vip_config *vip; code == 0 && (vip = cluster_state_next_holder(s, dip, &i)) != nullptr;)
-		code = mark_vip_dirty(s, &vip->vip);
-	return code;
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, dip, &i)) != nullptr;)
+		TRY(mark_vip_dirty(s, &vip->vip));
+	return 0;
 }
 
 int vip_doubts_note(struct cluster_state *s, const struct object_key *key)
@@ -69,11 +70,10 @@ int vip_doubts_note(struct cluster_state *s, const struct object_key *key)
 	const bool may_be_revoked = key->kind == OBJECT_HOST && store_lookup_mark(&s->store, &gone) != nullptr;
 	if (key->kind != OBJECT_HOST_GONE && !may_be_revoked)
 		return 0;
-	int code = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_involved(s, key->name, &i)) != nullptr;)
-		code = mark_holders_dirty(s, &dip->dip);
-	return code;
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, key->name, &i)) != nullptr;)
+		TRY(mark_holders_dirty(s, &dip->dip));
+	return 0;
 }
 
 bool dirty_vips_settle(struct cluster_state *s, const struct ip_addr *vip)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/core/index/addr_index.h"
 
 struct event_place {
@@ -28,17 +29,18 @@ void event_ring_fini(struct event_ring *r)
 	*r = (struct event_ring){};
 }
 
-static const struct cluster_event *at(const struct event_ring *r, uint32_t i)
+static const struct cluster_event *event_at(const struct event_ring *r, uint32_t i)
 {
 	return &r->items[r->places[i].item_idx];
 }
 
-// Returns the item that is free. The event that goes is the oldest of its tenant, so the counts of the others stay right.
+// Returns the index of a free item, and drops an event if the ring is full. That event is the oldest of its tenant, so
+// the counts of the other events stay right.
 static uint32_t make_room(struct event_ring *r, uint64_t time_ms, bool has_shares)
 {
 	if (r->n < EVENTS_KEPT)
 		return r->n;
-	const bool is_protected = has_shares && time_ms < at(r, 0)->time_ms + EVENTS_PROTECTED_MS;
+	const bool is_protected = has_shares && time_ms < event_at(r, 0)->time_ms + EVENTS_PROTECTED_MS;
 	uint32_t going = 0;
 	for (uint32_t i = 0, most = EVENTS_SHARE - 1; is_protected && i + most < r->n; i++) {
 		if (r->places[i].n_of_tenant > most) {
@@ -81,7 +83,7 @@ static uint32_t count_up_to(const struct event_ring *r, uint64_t seq)
 	uint32_t low = 0;
 	for (uint32_t high = r->n; low < high;) {
 		const uint32_t middle = low + (high - low) / 2;
-		if (at(r, middle)->seq <= seq)
+		if (event_at(r, middle)->seq <= seq)
 			low = middle + 1;
 		else
 			high = middle;
@@ -92,7 +94,7 @@ static uint32_t count_up_to(const struct event_ring *r, uint64_t seq)
 const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq)
 {
 	const uint32_t i = count_up_to(r, seq);
-	return i < r->n ? at(r, i) : nullptr;
+	return i < r->n ? event_at(r, i) : nullptr;
 }
 
 uint64_t event_ring_count_lost(const struct event_ring *r, uint64_t seq)
@@ -103,20 +105,17 @@ uint64_t event_ring_count_lost(const struct event_ring *r, uint64_t seq)
 uint32_t event_ring_count_recent(const struct event_ring *r, const char *what, uint64_t now_ms, uint64_t age_ms)
 {
 	uint32_t n = 0;
-	for (uint32_t i = r->n; i-- > 0 && at(r, i)->time_ms + age_ms > now_ms;)
-		n += strcmp(at(r, i)->what, what) == 0;
+	for (uint32_t i = r->n; i-- > 0 && event_at(r, i)->time_ms + age_ms > now_ms;)
+		n += strcmp(event_at(r, i)->what, what) == 0;
 	return n;
 }
 
 int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list)
 {
-	struct event_list list = {};
+	SCOPED(event_list_fini) struct event_list list = {};
 	for (const struct cluster_event *e = event_ring_after(r, 0); e != nullptr; e = event_ring_after(r, e->seq))
-		if (event_list_append(&list, e) != 0) {
-			event_list_fini(&list);
-			return ERR_NO_MEMORY;
-		}
-	*ret_list = list;
+		TRY(event_list_append(&list, e));
+	*ret_list = TAKE(list);
 	return 0;
 }
 
@@ -124,7 +123,7 @@ void event_ring_restore(struct event_ring *r, const struct event_list *list)
 {
 	for (uint32_t i = 0; i < list->n; i++) {
 		const struct cluster_event *e = &list->items[i];
-		if (e->seq <= r->last_seq) // those before belong to another count
+		if (e->seq <= r->last_seq) // the earlier events have another numbering
 			r->n = 0;
 		r->last_seq = e->seq - 1;
 		event_ring_append(r, e, e->time_ms);

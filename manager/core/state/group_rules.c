@@ -5,7 +5,7 @@
 #include "common/base/scope.h"
 #include "common/model/value_text.h"
 
-// `n_more`: rules that the DIP's groups are about to gain.
+// Checks the limit on the rules of a DIP, whose groups are about to gain `n_more` rules.
 static int check_rule_count(const struct store *s, const struct dip_policy *p, uint32_t n_more, struct error *err)
 {
 	uint32_t n = n_more;
@@ -32,9 +32,7 @@ static int check_room(const struct cluster_state *s, const char *tenant, struct 
 
 static int check_group_put(const struct cluster_state *s, struct security_group *g, struct error *err)
 {
-	int code = security_group_validate(g, err);
-	if (code != 0)
-		return code;
+	TRY(security_group_validate(g, err));
 	const struct security_group *old = store_lookup_group(&s->store, &g->id);
 	if (old == nullptr)
 		return check_room(s, g->tenant, err);
@@ -46,9 +44,9 @@ static int check_group_put(const struct cluster_state *s, struct security_group 
 	if (n_more == 0 || state_index_usage(&s->index, g->tenant)->n_rules + n_more <= LIMIT_RULES_PER_DIP)
 		return 0;
 	uint32_t i = 0;
-	for (const struct dip_policy *member; code == 0 && (member = cluster_state_next_member(s, &g->id, &i)) != nullptr;)
-		code = check_rule_count(&s->store, member, n_more, err);
-	return code;
+	for (const struct dip_policy *member; (member = cluster_state_next_member(s, &g->id, &i)) != nullptr;)
+		TRY(check_rule_count(&s->store, member, n_more, err));
+	return 0;
 }
 
 static int check_group_delete(const struct cluster_state *s, const struct ip_addr *id, struct error *err)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/yield.h"
 
 struct host_digest {
@@ -30,12 +31,12 @@ static int add_at_hosts_of(struct cluster_state *s, const struct ip_addr *addr, 
 		return 0;
 	const char *other = dip->move.other_host;
 	const char *first = dip->move.first_host;
-	int code = add_at_host(&s->lease_digests, dip->host, value);
-	if (code == 0 && strcmp(other, dip->host) != 0)
-		code = add_at_host(&s->lease_digests, other, value);
-	if (code == 0 && strcmp(first, dip->host) != 0 && strcmp(first, other) != 0)
-		code = add_at_host(&s->lease_digests, first, value);
-	return code;
+	TRY(add_at_host(&s->lease_digests, dip->host, value));
+	if (strcmp(other, dip->host) != 0)
+		TRY(add_at_host(&s->lease_digests, other, value));
+	if (strcmp(first, dip->host) != 0 && strcmp(first, other) != 0)
+		TRY(add_at_host(&s->lease_digests, first, value));
+	return 0;
 }
 
 int lease_digests_count_dip(struct cluster_state *s, const struct ip_addr *dip, int sign)
@@ -51,8 +52,7 @@ int lease_digests_follow(struct cluster_state *s, uint64_t lease_version)
 		return lease_digests_build(s);
 	for (struct lease lease; snat_state_next_change(&s->snat, &at, UINT64_MAX, &lease);) {
 		const uint64_t digest = lease_digest(&lease);
-		if (add_at_hosts_of(s, &lease.dip, lease.ended_ms == 0 ? digest : -digest) != 0)
-			return ERR_NO_MEMORY;
+		TRY(add_at_hosts_of(s, &lease.dip, lease.ended_ms == 0 ? digest : -digest));
 	}
 	return 0;
 }
@@ -65,8 +65,7 @@ int lease_digests_build(struct cluster_state *s)
 		yield_point();
 		for (uint32_t k = 0; k < pool->held.n; k++) {
 			const struct lease run = snat_pool_run_at(pool, k);
-			if (add_at_hosts_of(s, &run.dip, lease_digest(&run)) != 0)
-				return ERR_NO_MEMORY;
+			TRY(add_at_hosts_of(s, &run.dip, lease_digest(&run)));
 		}
 	}
 	return 0;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/core/state/locator_rules.h"
 
 bool locator_plan_is_needed(const struct store *store, const struct state_index *index)
@@ -52,7 +53,8 @@ static int plan_step(const struct locator_plan *plan, const struct store *store,
 	return change_list_append(changes, &step);
 }
 
-// Only members without a locator cost a search, so they count like steps even if their host is full.
+// Plans the next stages for a slice of the DIPs. Only members without a locator cost a search, so they count toward the
+// limit on steps even if their host is full and they get no step.
 static int plan_steps(struct locator_plan *plan, const struct store *store, const struct state_index *index,
                       const struct locator_acks *acks, struct change_list *changes)
 {
@@ -63,8 +65,7 @@ static int plan_steps(struct locator_plan *plan, const struct store *store, cons
 		if (!network_prefixes_contain(&store->settings, &dip->dip))
 			continue;
 		plan->n_routed_so_far += dip_info_needs_route(dip);
-		if (plan_step(plan, store, index, acks, dip, changes) != 0)
-			return ERR_NO_MEMORY;
+		TRY(plan_step(plan, store, index, acks, dip, changes));
 		n_costly += changes->n > n_before || dip->locator_stage == LOCATOR_NONE;
 		if (n_costly == LOCATOR_STEPS_PER_COMMAND)
 			break;
@@ -89,8 +90,7 @@ static int plan_rests(struct locator_plan *plan, const struct store *store, cons
 		if (held_versions_may_be_between(acks->nodes, acks->n_nodes, rest->granted_version, rest->version))
 			continue;
 		struct change end = { .key = object_key_of(OBJECT_LOCATOR_REST, rest), .locator_rest = *rest };
-		if (change_list_append(changes, &end) != 0)
-			return ERR_NO_MEMORY;
+		TRY(change_list_append(changes, &end));
 	}
 	return 0;
 }

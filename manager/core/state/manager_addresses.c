@@ -1,5 +1,6 @@
 #include "manager/core/state/manager_addresses.h"
 
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/value_text.h"
 
@@ -26,7 +27,7 @@ static int check_is_free(const struct store *store, const char *endpoint, const 
 {
 	struct ip_addr addr;
 	uint16_t port;
-	if (ip_endpoint_parse(endpoint, &addr, &port, nullptr) != 0) // the rules of the state say so
+	if (ip_endpoint_parse(endpoint, &addr, &port, nullptr) != 0) // the state's rules report that
 		return 0;
 	bool is_vip = store_lookup_vip(store, &addr) != nullptr;
 	if (!is_vip && (store_lookup_address(store, &addr) == nullptr || store_lookup_machine(store, &addr) != nullptr))
@@ -45,6 +46,6 @@ int manager_addresses_check(const struct store *store, const struct change *c, s
 		return check_no_manager_has(store, &c->key.addr, "dip", err);
 	if (c->key.kind != OBJECT_MANAGER)
 		return 0;
-	int code = check_is_free(store, c->manager.api, "manager.api", err);
-	return code != 0 ? code : check_is_free(store, c->manager.raft, "manager.raft", err);
+	TRY(check_is_free(store, c->manager.api, "manager.api", err));
+	return check_is_free(store, c->manager.raft, "manager.raft", err);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/covered.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/value_text.h"
@@ -80,12 +81,12 @@ int move_rules_check_removed_hosts(const struct cluster_state *s, const struct c
 	return 0;
 }
 
-static int prepare(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip, struct error *err)
+static int prepare_move(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip,
+                        struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
+	const char *text = IP_ADDR_TEXT(&dip->dip);
 	struct dip_move *m = &dip->move;
 	const bool is_expected = m->is_incoming && is_same(m->other_host, asked->host);
-	ip_addr_format(&dip->dip, text);
 	if (!is_same(asked->vm, dip->vm))
 		return error_set(err, ERR_CONFLICT, "name: %s is the DIP of VM \"%s\"", text, dip->vm);
 	if (dip_info_has_mac(asked) && dip_info_has_mac(dip) && memcmp(asked->mac, dip->mac, sizeof dip->mac) != 0)
@@ -102,8 +103,7 @@ static int prepare(const struct cluster_state *s, const struct dip_info *asked, 
 	struct dip_info there = *dip;
 	memcpy(there.host, asked->host, sizeof there.host);
 	memcpy(there.interface, asked->interface, sizeof there.interface);
-	if (rules_check_place(s, &there, err) != 0)
-		return err->code;
+	TRY(rules_check_place(s, &there, err));
 	if (!is_same(m->other_host, asked->host))
 		m->other_slot = 0;
 	memcpy(m->other_host, asked->host, sizeof m->other_host);
@@ -122,7 +122,8 @@ static void switch_to(const struct cluster_state *s, struct dip_info *dip, const
 		dip->outside_slot = address_rules_free_slot(s, dip);
 }
 
-static int claim(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip, struct error *err)
+static int claim_move(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip,
+                      struct error *err)
 {
 	const struct dip_move *m = &dip->move;
 	const uint64_t number = asked->move.number != 0 ? asked->move.number : m->number + 1;
@@ -153,7 +154,8 @@ bool move_rules_leave(const struct cluster_state *s, const char *host, struct di
 	return true;
 }
 
-// Replies to the first host's outside address still go there.
+// Forgets the first host once the DIP's route has followed the move, unless that host is alive and has an outside
+// address. Replies to that address still go there.
 static void follow_route(const struct store *store, struct dip_info *dip)
 {
 	const struct node_info *first = store_lookup_host(store, dip->move.first_host);
@@ -162,7 +164,7 @@ static void follow_route(const struct store *store, struct dip_info *dip)
 		memset(dip->move.first_host, 0, sizeof dip->move.first_host);
 }
 
-static void finish(const struct store *store, const struct dip_info *asked, struct dip_info *dip)
+static void finish_move(const struct store *store, const struct dip_info *asked, struct dip_info *dip)
 {
 	struct dip_move *m = &dip->move;
 	if (asked->move.number != m->number || (m->is_incoming && is_same(asked->host, m->other_host)))
@@ -178,11 +180,11 @@ static void finish(const struct store *store, const struct dip_info *asked, stru
 static int take_step(const struct cluster_state *s, const struct dip_info *asked, struct change *c, struct error *err)
 {
 	switch ((enum move_step)asked->move.step) {
-	case MOVE_PREPARE: return prepare(s, asked, &c->dip, err);
-	case MOVE_SWITCH: return claim(s, asked, &c->dip, err);
+	case MOVE_PREPARE: return prepare_move(s, asked, &c->dip, err);
+	case MOVE_SWITCH: return claim_move(s, asked, &c->dip, err);
 	case MOVE_LEAVE: c->is_delete = !move_rules_leave(s, asked->host, &c->dip); return 0;
 	case MOVE_DONE:
-	case MOVE_DONE_ALL: finish(&s->store, asked, &c->dip); return 0;
+	case MOVE_DONE_ALL: finish_move(&s->store, asked, &c->dip); return 0;
 	case MOVE_START:
 	case MOVE_STOP:
 	case MOVE_LOCATE:
@@ -213,7 +215,8 @@ int move_rules_resolve(const struct cluster_state *s, const struct identity *aut
 		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached, so it cannot move", IP_ADDR_TEXT(&c->key.addr));
 	if (asked.host[0] == '\0' || (is_agent && !is_same(asked.host, author->name)))
 		return error_set(err, ERR_DENIED, "host: a step of a move must name the host that takes it");
-	// A host that prepares can take the DIP and its connections, so this holds whether or not the cluster enforces ownership.
+	// A host that prepares a move can take the DIP and its connections, so this check applies whether or not the
+	// cluster enforces ownership.
 	if (is_agent && asked.move.step == MOVE_PREPARE && !is_same(old->host, author->name) &&
 	    rights_check_takeover(&s->store, author, old, err) != 0)
 		return ERR_DENIED;

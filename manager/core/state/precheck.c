@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/core/trust/rights.h"
 
 static bool is_unplaced(const struct change *c)
@@ -26,7 +27,7 @@ int precheck_repetitions(const struct identity *author, const struct change_list
 {
 	if (author->role != IDENTITY_TENANT || changes->n <= PRECHECK_REPETITIONS_MAX)
 		return 0;
-	const struct change **sorted = memory_array(changes->n, sizeof *sorted);
+	SCOPED_MEMORY const struct change **sorted = memory_array(changes->n, sizeof *sorted);
 	if (sorted == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	uint32_t n = 0;
@@ -34,13 +35,11 @@ int precheck_repetitions(const struct identity *author, const struct change_list
 		if (!is_unplaced(c) || c->vip->name[0] != '\0')
 			sorted[n++] = c;
 	qsort(sorted, n, sizeof *sorted, compare_objects);
-	int code = 0;
-	for (uint32_t i = PRECHECK_REPETITIONS_MAX; code == 0 && i < n; i++)
+	for (uint32_t i = PRECHECK_REPETITIONS_MAX; i < n; i++)
 		if (compare_objects(&sorted[i - PRECHECK_REPETITIONS_MAX], &sorted[i]) == 0)
-			code = error_set(err, ERR_LIMIT, "the command changes one %s more than %d times; send only the last change",
+			return error_set(err, ERR_LIMIT, "the command changes one %s more than %d times; send only the last change",
 			                 object_type_of(sorted[i]->key.kind)->name, PRECHECK_REPETITIONS_MAX);
-	memory_free(sorted);
-	return code;
+	return 0;
 }
 
 // The state machine turns a stop, a step of a move or a request with a network into another change before it checks

@@ -1,6 +1,7 @@
 #include "manager/core/state/presence.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
 #include "common/model/replay/old_schemas.h"
@@ -19,7 +20,7 @@ static bool is_present(const struct store *store, const struct vip_config *vip, 
 	return count_present(&verdict) == 1;
 }
 
-// 0: the configuration says it.
+// Returns the VIP's weight by the number of its present DIPs, or 0 if the weight follows from its configuration.
 static uint32_t find_weight(const struct store *store, const struct vip_config *vip,
                             const struct endpoint_verdict *verdicts)
 {
@@ -35,7 +36,8 @@ static uint32_t find_weight(const struct store *store, const struct vip_config *
 	return n < vip_longest_list(vip) ? n : 0;
 }
 
-// In old logs, an agent may lack this flag. It would begin a connection with any SYN that searches for its client there.
+// Returns true if the DIP's agent supports searches. An agent in an old log may lack that support, and would begin a
+// connection for any SYN that searches for its client there.
 static bool may_be_searched(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);
@@ -44,69 +46,63 @@ static bool may_be_searched(const struct store *store, const struct ip_addr *add
 }
 
 // Sorts the DIPs of an endpoint's generations by whether its probe lets them keep clients.
-static int judge_members(const struct store *store, const struct vip_config *vip, const struct endpoint_history *h,
-                         struct addr_list *fit, struct addr_list *ineligible)
+static int classify_members(const struct store *store, const struct vip_config *vip, const struct endpoint_history *h,
+                            struct addr_list *eligible, struct addr_list *ineligible)
 {
 	const struct vip_history *before = store_lookup_history(store, &vip->vip);
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, h->protocol, h->port);
 	const bool trusts_removed = e->probe.type == PROBE_NONE || replays_before(store, SCHEMA_CLUSTERS);
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
 	endpoint_key_format(&vip->vip, h->protocol, h->port, key.name);
-	struct ip_addr *dips = nullptr;
+	SCOPED_MEMORY struct ip_addr *dips = nullptr;
 	uint32_t n = 0;
-	int code = endpoint_history_list_dips(h, &dips, &n);
-	for (uint32_t i = 0; code == 0 && i < n; i++) {
+	TRY(endpoint_history_list_dips(h, &dips, &n));
+	for (uint32_t i = 0; i < n; i++) {
 		key.addr = dips[i];
 		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != nullptr;
 		const bool is_eligible = is_listed
 		                             ? store_lookup_mark(store, &key) == nullptr
 		                             : trusts_removed && before != nullptr && vip_history_is_keeper(before, &key.addr);
 		const bool may_be_asked = h->n_merged == 0 || may_be_searched(store, &key.addr);
-		code = addr_list_append(is_eligible && may_be_asked ? fit : ineligible, &key.addr);
+		TRY(addr_list_append(is_eligible && may_be_asked ? eligible : ineligible, &key.addr));
 	}
-	memory_free(dips);
-	return code;
+	return 0;
 }
 
 static int find_keepers(const struct store *store, const struct vip_config *vip, struct vip_history *h)
 {
-	struct addr_list fit = {};
-	struct addr_list ineligible = {};
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++)
+	SCOPED(addr_list_fini) struct addr_list eligible = {};
+	SCOPED(addr_list_fini) struct addr_list ineligible = {};
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
 		if (endpoint_history_present(&h->endpoints[i])->is_by_client)
-			code = judge_members(store, vip, &h->endpoints[i], &fit, &ineligible);
-	addr_list_make_set(&fit);
+			TRY(classify_members(store, vip, &h->endpoints[i], &eligible, &ineligible));
+	addr_list_make_set(&eligible);
 	addr_list_make_set(&ineligible);
-	for (uint32_t i = 0; i < fit.n; i++) {
-		const struct ip_addr dip = fit.items[i];
+	for (uint32_t i = 0; i < eligible.n; i++) {
+		const struct ip_addr dip = eligible.items[i];
 		bool is_unhealthy;
 		(void)sorted_find(&dip, ineligible.items, ineligible.n, sizeof dip, ip_addr_compare_items, &is_unhealthy);
 		if (!is_unhealthy && is_present(store, vip, &dip) && !vip_history_is_gone(h, &dip) &&
 		    store_lookup_gone_host(store, &dip) == nullptr)
-			fit.items[h->n_keepers++] = dip;
+			eligible.items[h->n_keepers++] = dip;
 	}
-	h->keepers = memory_copy(fit.items, h->n_keepers * sizeof *h->keepers);
-	addr_list_fini(&fit);
-	addr_list_fini(&ineligible);
-	return h->keepers == nullptr ? ERR_NO_MEMORY : code;
+	h->keepers = memory_copy(eligible.items, h->n_keepers * sizeof *h->keepers);
+	return h->keepers == nullptr ? ERR_NO_MEMORY : 0;
 }
 
 // Lists the servers' addresses that the VIP's endpoints may use as soon as they report that they serve.
 static int find_wanted(const struct store *store, const struct vip_config *vip, struct vip_history *h)
 {
-	struct addr_list wanted = {};
-	int code = 0;
-	for (const struct endpoint *e = vip->endpoints; code == 0 && e < vip->endpoints + vip->n_endpoints; e++)
-		for (const struct endpoint_dip *d = e->dips; code == 0 && d < e->dips + e->n_dips; d++)
+	SCOPED(addr_list_fini) struct addr_list wanted = {};
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
+		for (const struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++)
 			if (dip_info_is_machine(store_lookup_dip(store, &d->dip)) && is_present(store, vip, &d->dip) &&
 			    store_lookup_drain(store, &d->dip, &vip->vip) == nullptr)
-				code = addr_list_append(&wanted, &d->dip);
+				TRY(addr_list_append(&wanted, &d->dip));
 	addr_list_make_set(&wanted);
 	h->n_wanted = wanted.n <= HISTORY_WANTED_MAX ? wanted.n : 0;
 	h->wanted = memory_copy(wanted.items, h->n_wanted * sizeof *h->wanted);
-	addr_list_fini(&wanted);
-	return h->wanted == nullptr ? ERR_NO_MEMORY : code;
+	return h->wanted == nullptr ? ERR_NO_MEMORY : 0;
 }
 
 int presence_complete(const struct store *store, const struct vip_config *vip, const struct endpoint_verdict *verdicts,

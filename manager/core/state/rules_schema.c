@@ -1,4 +1,5 @@
-// Of rules.h: what the leader refuses before it proposes a command.
+// The checks of rules.h that the leader makes before it proposes a command.
+#include "common/base/scope.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/inherited.h"
 #include "manager/core/state/rules.h"
@@ -34,16 +35,16 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
                           struct error *err)
 {
 	const uint32_t next = schema > s->store.schema ? schema : s->store.schema;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
-		code = check_not_reserved(&s->store, &changes->items[i], err);
-		for (enum feature f = 0; code == 0 && f < N_FEATURES; f++)
-			code = feature_check(f, &changes->items[i], next, err);
+	for (uint32_t i = 0; i < changes->n; i++) {
+		TRY(check_not_reserved(&s->store, &changes->items[i], err));
+		for (enum feature f = 0; f < N_FEATURES; f++)
+			TRY(feature_check(f, &changes->items[i], next, err));
 	}
-	return code;
+	return 0;
 }
 
-// Such a client replaces all settings by those of a file. It would reset each inherited value that the file omits.
+// A client from before SCHEMA_EXPLICIT replaces all settings by those of a file. It would reset each inherited value
+// that the file omits.
 int rules_check_client(const struct store *store, const struct change_list *changes, uint32_t client_schema,
                        struct error *err)
 {

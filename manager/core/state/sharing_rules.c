@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
 #include "common/model/value_text.h"
@@ -70,7 +71,7 @@ static void attach_at(const struct store *store, struct dip_info *dip, const str
 	dip->sharing.holder = holder->dip;
 }
 
-// The present holder, unless it has left the list, or has stopped while another sharer runs.
+// Returns the present holder, unless it has left the list of sharers, or has stopped while another sharer runs.
 static const struct dip_info *choose_holder(const struct store *store, const struct dip_sharing *sharing)
 {
 	const struct ip_addr *present = dip_sharing_has(sharing, &sharing->holder) ? &sharing->holder : sharing->sharers;
@@ -113,13 +114,12 @@ static uint32_t count_others(const struct store *store, const struct state_index
 	return n;
 }
 
-// `model` has the tenant that all sharers need.
+// Checks that the VM at `addr` may share the address. All sharers must have the tenant of `model`.
 static int check_sharer(const struct store *store, const struct state_index *index, const struct dip_info *dip,
                         const struct ip_addr *addr, const struct ip_addr *model, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
+	const char *text = IP_ADDR_TEXT(addr);
 	const struct dip_info *sharer = store_lookup_address(store, addr);
-	ip_addr_format(addr, text);
 	if (sharer == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "between: no VM has the address %s", text);
 	if (!ip_addr_is_same_family(addr, &dip->dip))
@@ -163,12 +163,10 @@ static int check_sharers(const struct store *store, const struct state_index *in
 	if (dip->sharing.n_sharers == 0)
 		return error_set(err, ERR_INVALID, "between: must name at least one VM");
 	for (uint32_t i = 0; i < dip->sharing.n_sharers; i++) {
-		int code = check_sharer(store, index, dip, &sharers[i], is_new ? sharers : &dip->dip, err);
-		for (uint32_t k = 0; code == 0 && k < i; k++)
-			code = check_pair(store, store_lookup_address(store, &sharers[k]), store_lookup_address(store, &sharers[i]),
-			                  err);
-		if (code != 0)
-			return code;
+		TRY(check_sharer(store, index, dip, &sharers[i], is_new ? sharers : &dip->dip, err));
+		const struct dip_info *sharer = store_lookup_address(store, &sharers[i]);
+		for (uint32_t k = 0; k < i; k++)
+			TRY(check_pair(store, store_lookup_address(store, &sharers[k]), sharer, err));
 	}
 	return 0;
 }
@@ -179,11 +177,9 @@ int sharing_resolve_set(const struct store *store, const struct state_index *ind
 	const struct dip_info *old = store_lookup_address(store, &dip->dip);
 	const bool is_new = old == nullptr || !dip_info_is_shared(old);
 	const struct network_facts networks = state_index_network_facts(index, store);
-	int code = check_sharers(store, index, dip, is_new, err);
-	if (code == 0 && is_new)
-		code = member_rules_check_address(&networks, dip, err);
-	if (code != 0)
-		return code;
+	TRY(check_sharers(store, index, dip, is_new, err));
+	if (is_new)
+		TRY(member_rules_check_address(&networks, dip, err));
 	const struct dip_sharing asked = dip->sharing;
 	*dip = is_new ? (struct dip_info){ .dip = dip->dip } : *old;
 	dip->sharing.n_sharers = asked.n_sharers;
@@ -229,9 +225,8 @@ static bool has_same_sharers(const struct dip_sharing *a, const struct dip_shari
 
 bool sharing_make_event(const struct dip_info *old, const struct dip_info *dip, struct cluster_event *ret_event)
 {
-	char text[IP_ADDR_TEXT_BYTES];
+	const char *text = IP_ADDR_TEXT(&dip->dip);
 	const struct dip_sharing *now = &dip->sharing;
-	ip_addr_format(&dip->dip, text);
 	if (old == nullptr || !has_same_sharers(&old->sharing, now))
 		*ret_event = event_make(EVENT_DIP_SHARED, text, "%u VM%s may claim it, and it is at VM %s", now->n_sharers,
 		                        now->n_sharers > 1 ? "s" : "", dip->vm);

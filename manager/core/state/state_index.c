@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/core/networks/dependencies.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/state/generations.h"
@@ -18,6 +19,11 @@ struct keys {
 	uint64_t *items;
 	int code;
 };
+
+static void keys_fini(struct keys *keys)
+{
+	memory_free(keys->items);
+}
 
 static void add_key(struct keys *keys, uint64_t key)
 {
@@ -229,7 +235,7 @@ static struct keys sorted_keys(const struct set_kind *kind, const void *object)
 	return keys;
 }
 
-// Moves *i past the key. False: the list does not have it.
+// Moves *i past the key. Returns false if the list does not have the key at *i.
 static bool pass_key(const struct keys *keys, uint32_t *i, uint64_t key)
 {
 	const uint32_t first = *i;
@@ -241,21 +247,20 @@ static bool pass_key(const struct keys *keys, uint32_t *i, uint64_t key)
 static int update_sets(struct state_index *x, const struct set_kind *kind, const struct ip_addr *addr, const void *old,
                        const void *next)
 {
-	const struct keys before = sorted_keys(kind, old);
-	const struct keys after = sorted_keys(kind, next);
-	int code = before.code != 0 ? before.code : after.code;
-	for (uint32_t i = 0, k = 0; code == 0 && (i < before.n || k < after.n);) {
+	SCOPED(keys_fini) struct keys before = sorted_keys(kind, old);
+	SCOPED(keys_fini) struct keys after = sorted_keys(kind, next);
+	if (before.code != 0 || after.code != 0)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0, k = 0; i < before.n || k < after.n;) {
 		const uint64_t key =
 			k >= after.n || (i < before.n && before.items[i] < after.items[k]) ? before.items[i] : after.items[k];
 		const bool was_listed = pass_key(&before, &i, key);
 		if (!pass_key(&after, &k, key))
 			addr_index_remove(sets_of(x, kind), key, addr);
 		else if (!was_listed)
-			code = addr_index_insert(sets_of(x, kind), key, addr);
+			TRY(addr_index_insert(sets_of(x, kind), key, addr));
 	}
-	memory_free(before.items);
-	memory_free(after.items);
-	return code;
+	return 0;
 }
 
 // ---- sums ----
@@ -306,7 +311,7 @@ const struct tenant_usage *state_index_usage(const struct state_index *x, const 
 	return usage != nullptr ? usage : &nothing;
 }
 
-// ---- objects of the store: each is taken out before it is replaced (sign -1), and its successor is put in (sign 1) ----
+// ---- objects of the store: the old object is unlinked (sign -1), and then its successor is linked (sign 1) ----
 
 static int link_node(struct object_index *index, const struct node_info *node, int sign)
 {
@@ -366,9 +371,8 @@ static int link_object(struct state_index *x, const struct store *store, const s
 {
 	if (object == nullptr)
 		return 0;
-	if (pool_index_link(&x->pools, key->kind, object, sign) != 0 ||
-	    block_index_link(&x->blocks, key->kind, object, sign) != 0)
-		return ERR_NO_MEMORY;
+	TRY(pool_index_link(&x->pools, key->kind, object, sign));
+	TRY(block_index_link(&x->blocks, key->kind, object, sign));
 	if (key->kind == OBJECT_VIP || key->kind == OBJECT_HISTORY)
 		return link_expiry(x, store, &key->addr, sign);
 	if (key->kind == OBJECT_DIP)
@@ -387,13 +391,16 @@ int state_index_apply(struct state_index *x, struct store *store, struct change 
 	const struct object_key *key = &c->key;
 	const bool is_copied = object_type_of(key->kind)->size > 0;
 	const void *old = store_lookup(store, key);
-	const void *next = c->is_delete ? nullptr : is_copied ? change_object(c) : c->owned;
+	const void *next = nullptr;
+	if (!c->is_delete)
+		next = is_copied ? change_object(c) : c->owned;
 	for (int i = 0; i < N_SET_KINDS; i++)
-		if (set_kinds[i].kind == key->kind && update_sets(x, &set_kinds[i], &key->addr, old, next) != 0)
-			return ERR_NO_MEMORY;
-	if (count_document(x, key->kind, next, 1) != 0 || count_document(x, key->kind, old, -1) != 0 ||
-	    link_object(x, store, key, old, -1) != 0 || store_apply(store, c) != 0)
-		return ERR_NO_MEMORY;
+		if (set_kinds[i].kind == key->kind)
+			TRY(update_sets(x, &set_kinds[i], &key->addr, old, next));
+	TRY(count_document(x, key->kind, next, 1));
+	TRY(count_document(x, key->kind, old, -1));
+	TRY(link_object(x, store, key, old, -1));
+	TRY(store_apply(store, c));
 	return link_object(x, store, key, is_copied ? store_lookup(store, key) : next, 1);
 }
 

@@ -1,5 +1,7 @@
 #include "manager/core/state/state_view.h"
 
+#include "common/base/scope.h"
+
 int state_view_init(struct state_view *view, const struct cluster_state *s, bool with_staged)
 {
 	*view = (struct state_view){ .copied = { .version = s->store.version,
@@ -26,10 +28,8 @@ void state_view_fini(struct state_view *view)
 
 int state_view_take_rest(struct state_view *view, struct state_snapshot *ret_rest)
 {
-	if (snat_view_get_image(view->snat, &view->copied.snat) != 0 ||
-	    vip_versions_view_get_all(&view->versions, &view->copied.versions) != 0)
-		return ERR_NO_MEMORY;
-	*ret_rest = view->copied;
-	view->copied = (struct state_snapshot){};
+	TRY(snat_view_get_image(view->snat, &view->copied.snat));
+	TRY(vip_versions_view_get_all(&view->versions, &view->copied.versions));
+	*ret_rest = TAKE(view->copied);
 	return 0;
 }

@@ -2,37 +2,37 @@
 
 #include <stdcountof.h>
 
+#include "common/base/scope.h"
 #include "manager/core/state/marks.h"
 
-// Nothing, where there is no such object.
-static int append(const struct store *s, const struct object_key *key, struct change_list *list)
+// Appends a copy of the object with this key, if it exists.
+static int append_object(const struct store *s, const struct object_key *key, struct change_list *list)
 {
 	struct change c;
-	int code = store_get_change(s, key, &c);
-	return code != 0 || c.is_delete ? code : change_list_append(list, &c);
+	TRY(store_get_change(s, key, &c));
+	return c.is_delete ? 0 : change_list_append(list, &c);
 }
 
 static int append_dip(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dip,
                       struct change_list *list)
 {
-	struct object_key key = object_key_of_addr(OBJECT_DIP, dip);
+	const struct object_key attachment = object_key_of_addr(OBJECT_DIP, dip);
+	const struct object_key binding = object_key_of_binding(vip, dip);
 	const struct store_mark *drain = store_lookup_drain(s, dip, vip);
 	const struct store_mark *gone = store_lookup_gone_host(s, dip);
-	int code = append(s, &key, list);
-	key = object_key_of_binding(vip, dip);
-	if (code == 0)
-		code = append(s, &key, list);
-	if (code == 0 && drain != nullptr)
-		code = append(s, &drain->key, list);
-	if (code == 0 && gone != nullptr)
-		code = append(s, &gone->key, list);
-	for (uint32_t i = marks_first_of_dip(s, dip); code == 0 && i < s->unhealthy.n; i++) {
+	TRY(append_object(s, &attachment, list));
+	TRY(append_object(s, &binding, list));
+	if (drain != nullptr)
+		TRY(append_object(s, &drain->key, list));
+	if (gone != nullptr)
+		TRY(append_object(s, &gone->key, list));
+	for (uint32_t i = marks_first_of_dip(s, dip); i < s->unhealthy.n; i++) {
 		const struct store_mark *mark = store_mark_at(&s->unhealthy, i);
 		if (!ip_addr_equal(&mark->key.addr, dip))
 			break;
-		code = append(s, &mark->key, list);
+		TRY(append_object(s, &mark->key, list));
 	}
-	return code;
+	return 0;
 }
 
 int vip_context_get(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dips, uint32_t n_dips,
@@ -44,15 +44,11 @@ int vip_context_get(const struct store *s, const struct ip_addr *vip, const stru
 		object_key_of_addr(OBJECT_VIP, vip),
 		object_key_of_addr(OBJECT_HISTORY, vip),
 	};
-	struct change_list list = {};
-	int code = 0;
-	for (size_t i = 0; code == 0 && i < countof(keys); i++)
-		code = append(s, &keys[i], &list);
-	for (uint32_t i = 0; code == 0 && i < n_dips; i++)
-		code = append_dip(s, vip, &dips[i], &list);
-	if (code != 0)
-		change_list_fini(&list);
-	else
-		*ret_list = list;
-	return code;
+	SCOPED(change_list_fini) struct change_list list = {};
+	for (size_t i = 0; i < countof(keys); i++)
+		TRY(append_object(s, &keys[i], &list));
+	for (uint32_t i = 0; i < n_dips; i++)
+		TRY(append_dip(s, vip, &dips[i], &list));
+	*ret_list = TAKE(list);
+	return 0;
 }

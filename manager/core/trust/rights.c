@@ -46,7 +46,7 @@ int rights_deny_network(const struct identity *who, struct error *err)
 	                 IDENTITY_TEXT(who), who->role == IDENTITY_AGENT ? "host set --tenants" : "grant set");
 }
 
-// A host may complete, stop, start again and detach what an operator has attached there.
+// A host may complete, stop, restart and detach a DIP that an operator has attached there.
 int rights_check_member(const struct store *s, const struct identity *who, const struct change *c,
                         const struct network *network, struct error *err)
 {
@@ -109,7 +109,8 @@ static int check_own_node(const struct author *a, const struct change *c, struct
 	                 IP_ADDR_TEXT(is_first ? &c->node.addr : &c->node.addr6), is_mux ? "mux" : "host", c->key.name);
 }
 
-// A member of a tenant's groups passes the walls of the tenant's other VMs.
+// Checks that the author is granted the old and the new tenant of a policy. A member of a tenant's security groups
+// passes the firewalls of the tenant's other VMs.
 static int check_tenants_of_policy(const struct author *a, const struct change *c, struct error *err)
 {
 	const struct dip_policy *old = store_lookup_policy(a->store, &c->key.addr);
@@ -149,7 +150,7 @@ int rights_check_takeover(const struct store *s, const struct identity *agent, c
 	return 0;
 }
 
-// What an operator has attached, the host may complete (the MAC address) and detach.
+// A host may complete a DIP that an operator has attached there with its MAC address, and may detach it.
 static int check_agent(const struct author *a, const struct change *c, struct error *err)
 {
 	if (c->key.kind == OBJECT_HOST)
@@ -201,7 +202,8 @@ static int check_verb(const struct author *a, enum grant_verb verb, struct error
 	                 field_word_of(grant_verbs, verb)->text);
 }
 
-// The address of a deleted VM can come back into use only as the author's own.
+// Returns true if the DIP belonged to a deleted VM of the VIP's tenant. Such an address can come back into use only as
+// the author's own.
 static bool is_deleted_own(const struct author *a, const struct vip_config *old, const struct ip_addr *dip)
 {
 	const struct object_key key = object_key_of_binding(&old->vip, dip);
@@ -210,7 +212,8 @@ static bool is_deleted_own(const struct author *a, const struct vip_config *old,
 	       strcmp(binding->info.tenant, old->tenant) == 0;
 }
 
-// A document may keep a DIP that is not the author's, but not reach more of it. `is_kept`: the VIP had this very use of it.
+// A document may keep a DIP that is not the author's, but must not reach more of that DIP. `is_kept` says that the old
+// VIP used the DIP in the same way.
 static int check_dip_of_vip(const struct author *a, const struct vip_config *old, const struct vip_config *vip,
                             const struct ip_addr *dip, bool is_kept, struct error *err)
 {
@@ -221,7 +224,8 @@ static int check_dip_of_vip(const struct author *a, const struct vip_config *old
 	return is_kept || rights_has_dip(a->store, a->grant, dip) ? 0 : deny_addr(a, "dips", dip, err);
 }
 
-// Probes pass a VM's security groups, so they are a use too.
+// Returns true if the endpoint reaches no more of the DIP than the old one did. Probes pass a VM's security groups, so
+// they count too.
 static bool keeps_use(const struct endpoint *old, const struct endpoint *e, const struct endpoint_dip *dip)
 {
 	const struct endpoint_dip *was = old != nullptr ? endpoint_lookup_dip(old, &dip->dip) : nullptr;
@@ -235,7 +239,8 @@ static bool keeps_snat(const struct vip_config *old, const struct ip_addr *dip)
 	       sorted_lookup(dip, old->snat_dips, old->n_snat_dips, sizeof *dip, ip_addr_compare_items) != nullptr;
 }
 
-// When all DIPs of an endpoint are drained, they get new connections. This is one of those that an operator drained; NULL: none.
+// If all DIPs of an endpoint are drained, they still get new connections. In that case, returns one that an operator
+// has drained. Otherwise returns NULL.
 static const struct ip_addr *find_voided_drain(const struct store *s, const struct ip_addr *vip,
                                                const struct endpoint *e)
 {
@@ -260,8 +265,7 @@ static int check_endpoint(const struct author *a, const struct vip_config *old, 
 {
 	const struct endpoint *was = old != nullptr ? vip_config_lookup_endpoint(old, e->protocol, e->port) : nullptr;
 	for (uint32_t i = 0; i < e->n_dips; i++)
-		if (check_dip_of_vip(a, old, vip, &e->dips[i].dip, keeps_use(was, e, &e->dips[i]), err) != 0)
-			return ERR_DENIED;
+		TRY(check_dip_of_vip(a, old, vip, &e->dips[i].dip, keeps_use(was, e, &e->dips[i]), err));
 	const struct ip_addr *drained = find_voided_drain(a->store, &vip->vip, e);
 	if (drained == nullptr || find_voided_drain(a->store, &vip->vip, was) != nullptr)
 		return 0;
@@ -270,7 +274,8 @@ static int check_endpoint(const struct author *a, const struct vip_config *old, 
 	                 IP_ADDR_TEXT(drained), e->name);
 }
 
-// A mark ends with its VIP, and covers only the VIP's prefix.
+// Returns true if the change would let a VIP escape a black hole or a diversion. Such a mark ends with its VIP, and
+// covers only the VIP's prefix.
 static bool sheds_mark(const struct store *s, const struct vip_config *old, const struct vip_config *vip)
 {
 	if (replays_before(s, SCHEMA_OWNERS) || old == nullptr ||
@@ -280,7 +285,8 @@ static bool sheds_mark(const struct store *s, const struct vip_config *old, cons
 	       store_lookup_vip_mark(s, OBJECT_VIP_DIVERT, &old->vip) != nullptr;
 }
 
-// These fields decide what a VIP gets of the muxes that all tenants share. NULL is a VIP without them.
+// Compares the fields that decide a VIP's share of the muxes, which serve all tenants. NULL stands for a VIP without
+// those fields.
 static bool has_same_share(const struct vip_config *a, const struct vip_config *b, bool ignores_limits)
 {
 	static const struct vip_config plain;
@@ -290,7 +296,8 @@ static bool has_same_share(const struct vip_config *a, const struct vip_config *
 	       (ignores_limits || fields_equal(&vip_limits_record, &a->limits, &b->limits));
 }
 
-// A prefix must be granted as a whole. What passes no mux escapes limits and fair shares, so only operators say "direct".
+// Checks a floating IP, whose prefix must be granted as a whole. Traffic that passes no mux escapes limits and fair
+// shares, so only operators may set "direct".
 static int check_vm(const struct author *a, const struct vip_config *old, const struct vip_config *vip,
                     struct error *err)
 {
@@ -306,7 +313,8 @@ static int check_vm(const struct author *a, const struct vip_config *old, const 
 	                        err);
 }
 
-// A pool stands in for the grant's prefixes. Outside both, a free address gets the same refusal as another tenant's.
+// Returns true if the address is in the grant's prefixes or in a pool of the tenant. Outside both, a free address gets
+// the same refusal as another tenant's address.
 static bool may_create(const struct author *a, const struct ip_addr *addr, const struct vip_config *vip)
 {
 	if (vip != nullptr && vip->is_private) // the rules keep it in its tenant's network
@@ -320,9 +328,7 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 {
 	const struct vip_config *old = store_lookup_vip(a->store, &c->key.addr);
 	const struct vip_config *vip = c->is_delete ? nullptr : c->vip;
-	int code = check_verb(a, vip != nullptr ? GRANT_APPLY : GRANT_DELETE, err);
-	if (code != 0)
-		return code;
+	TRY(check_verb(a, vip != nullptr ? GRANT_APPLY : GRANT_DELETE, err));
 	// An unplaced VIP comes here again with its address.
 	if (vip != nullptr && vip_is_unplaced(vip) && !replays_before(a->store, SCHEMA_SITES))
 		return check_tenant(a, vip->tenant, err);
@@ -339,12 +345,12 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 		                 "vip: it is withdrawn or diverted, so only an operator may delete it or change its prefix");
 	if (vip == nullptr)
 		return 0;
-	code = check_tenant(a, vip->tenant, err);
-	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)
-		code = check_endpoint(a, old, vip, &vip->endpoints[i], err);
-	for (uint32_t i = 0; code == 0 && i < vip->n_snat_dips; i++)
-		code = check_dip_of_vip(a, old, vip, &vip->snat_dips[i], keeps_snat(old, &vip->snat_dips[i]), err);
-	return code == 0 && vip_config_has_vm(vip) ? check_vm(a, old, vip, err) : code;
+	TRY(check_tenant(a, vip->tenant, err));
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		TRY(check_endpoint(a, old, vip, &vip->endpoints[i], err));
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		TRY(check_dip_of_vip(a, old, vip, &vip->snat_dips[i], keeps_snat(old, &vip->snat_dips[i]), err));
+	return vip_config_has_vm(vip) ? check_vm(a, old, vip, err) : 0;
 }
 
 static int check_drain(const struct author *a, const struct object_key *key, struct error *err)
@@ -360,9 +366,9 @@ static int check_drain(const struct author *a, const struct object_key *key, str
 static int check_undrain(const struct author *a, const struct object_key *key, struct error *err)
 {
 	const struct store_mark *drain = store_lookup_mark(a->store, key);
-	const int code = check_drain(a, key, err);
-	if (code != 0 || drain == nullptr || !drain->info.is_of_operator)
-		return code;
+	TRY(check_drain(a, key, err));
+	if (drain == nullptr || !drain->info.is_of_operator)
+		return 0;
 	return error_set(err, ERR_DENIED, "drain: an operator has drained the DIP, so only an operator may undrain it");
 }
 
@@ -414,7 +420,8 @@ static int check_of_tenant(const struct author *a, const struct change *c, struc
 
 // ---- shared addresses ----
 
-// A tenant's sharers must have a tenant, because the prefixes of grants can change, and part them.
+// If a tenant shares an address, each sharer must have a tenant in its policy. The prefixes of a grant are not enough,
+// because they can change and leave the sharers with different tenants.
 static int check_shared_dip(const struct author *a, const char *field, const struct ip_addr *dip, struct error *err)
 {
 	if (a->who->role == IDENTITY_PLACER)
@@ -445,12 +452,12 @@ static int check_sharing(const struct author *a, const struct change *c, struct 
 		return 0;
 	if (step > SHARING_SET || (role != IDENTITY_TENANT && role != IDENTITY_PLACER))
 		return error_set(err, ERR_DENIED, "%s may not change a shared address in this way", a->text);
-	int code = role == IDENTITY_TENANT ? check_verb(a, GRANT_NETWORKS, err) : 0;
-	if (code == 0)
-		code = check_shared_address(a, &c->key.addr, err);
-	for (uint32_t i = 0; code == 0 && !c->is_delete && i < c->dip.sharing.n_sharers; i++)
-		code = check_shared_dip(a, "between", &c->dip.sharing.sharers[i], err);
-	return code;
+	if (role == IDENTITY_TENANT)
+		TRY(check_verb(a, GRANT_NETWORKS, err));
+	TRY(check_shared_address(a, &c->key.addr, err));
+	for (uint32_t i = 0; !c->is_delete && i < c->dip.sharing.n_sharers; i++)
+		TRY(check_shared_dip(a, "between", &c->dip.sharing.sharers[i], err));
+	return 0;
 }
 
 int rights_check_change(const struct store *s, const struct identity *who, const struct change *c, struct error *err)
