@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/routes/community.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/base/server_names.h"
@@ -37,41 +38,38 @@ static json_t *respell_word(void *client, const char *field, const char *word, s
 static int edit_document(struct api_call *call, json_t *args, json_t *document, json_t *warnings)
 {
 	const json_t *assignments = json_object_get(args, "assignments");
-	json_t *schema = document_schema_of(call->documents->kind);
+	json_auto_t *schema = document_schema_of(call->documents->kind);
 	const struct document_editor editor = { schema, call->documents->make_item, warnings, respell_word, call->client };
 	int code = 0;
 	for (size_t i = 0; code == 0 && i < json_array_size(assignments); i++)
 		code = document_edit_apply(&editor, document, json_string_value(json_array_get(assignments, i)), &call->err);
-	json_decref(schema);
 	return code == ERR_INVALID ? api_bad_request(call) : code;
 }
 
-// The put is bound to the document that was read, so it undoes nobody else's change.
+// Reads the document, applies the assignments, and stores it. The write holds only for the version that was read, so it
+// undoes nobody else's change.
 static int try_assignments(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	json_t *before = nullptr;
-	json_t *own = json_copy(args);
+	json_auto_t *before = nullptr;
+	json_auto_t *own = json_copy(args);
 	json_object_set_new(own, "brief", json_true());
-	if (call->documents->show(call, own, &before) != 0) {
-		json_decref(own);
-		return call->err.code;
-	}
+	TRY(call->documents->show(call, own, &before));
 	json_object_del(before, "usage");
-	json_t *after = json_deep_copy(before);
-	json_t *warnings = json_array();
-	json_object_set_new(own, "document", after);
+	json_auto_t *after = json_deep_copy(before);
+	json_auto_t *warnings = json_array();
+	if (json_object_set(own, "document", after) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (json_given(args, "if_version") == nullptr && call->has_etag)
 		json_object_set_new(own, "if_version", json_integer((json_int_t)call->etag));
 	api_call_clear(call);
-	if (edit_document(call, args, after, warnings) == 0 && call->documents->put(call, own, ret_result) == 0) {
-		const bool was_so = strcmp(json_get_text(*ret_result, "result"), "unchanged") == 0; // somebody was faster
-		json_object_set_new(*ret_result, "changes", was_so ? json_array() : document_diff(before, after));
-		body_add_warnings(*ret_result, warnings);
-	}
-	json_decref(warnings);
-	json_decref(before);
-	json_decref(own);
-	return call->err.code;
+	TRY(edit_document(call, args, after, warnings));
+	json_auto_t *result = nullptr;
+	TRY(call->documents->put(call, own, &result));
+	const bool was_so = strcmp(json_get_text(result, "result"), "unchanged") == 0; // somebody was faster
+	json_object_set_new(result, "changes", was_so ? json_array() : document_diff(before, after));
+	body_add_warnings(result, warnings);
+	*ret_result = TAKE(result);
+	return 0;
 }
 
 int documents_assign(struct api_call *call, json_t *args, json_t **ret_result)
@@ -97,7 +95,7 @@ int documents_assign(struct api_call *call, json_t *args, json_t **ret_result)
 static json_t *fetch_version(struct api_call *call, const struct document_place *place, unsigned long long version)
 {
 	const struct ip_addr id = vip_version_id(&place->key);
-	struct vip_version v = {};
+	SCOPED(vip_version_fini) struct vip_version v = {};
 	const int code = versions_get(call->client, &id, version, &v, &call->err);
 	const void *object = vip_version_document(&v, place->key.kind);
 	json_t *document = object != nullptr ? call->documents->make(call, object) : nullptr;
@@ -106,7 +104,6 @@ static json_t *fetch_version(struct api_call *call, const struct document_place 
 	else if ((code == 0 && object == nullptr) || (code == ERR_NOT_FOUND && place->key.kind != OBJECT_VIP))
 		error_set(&call->err, ERR_NOT_FOUND, "%s: version %llu is not kept; see `anantactl %s history %s`",
 		          noun_of(call), version, noun_of(call), place->name);
-	vip_version_fini(&v);
 	return document;
 }
 
@@ -140,41 +137,39 @@ static int add_changes(struct api_call *call, const struct document_place *place
 int documents_list_versions(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct document_place place;
-	struct vip_version_list list = {};
-	if (call->documents->locate(call, args, &place) != 0)
-		return call->err.code;
+	SCOPED(vip_version_list_fini) struct vip_version_list list = {};
+	TRY(call->documents->locate(call, args, &place));
 	const struct ip_addr id = vip_version_id(&place.key);
-	int code = client_get_versions(call->client, &id, 0, &list, &call->err);
+	const int code = client_get_versions(call->client, &id, 0, &list, &call->err);
 	if (code == ERR_NOT_FOUND && place.key.kind != OBJECT_VIP)
-		error_set(&call->err, ERR_NOT_FOUND, "%s: %s does not exist, and has no recent history", noun_of(call),
-		          place.name);
-	if (code == 0)
-		code = versions_page(call, args, versions_make(call->client, &list), ret_result);
-	if (code == 0 && json_get_flag(args, "changes"))
-		code = add_changes(call, &place, json_object_get(*ret_result, "items"), &list);
-	vip_version_list_fini(&list);
-	return code;
+		return error_set(&call->err, ERR_NOT_FOUND, "%s: %s does not exist, and has no recent history", noun_of(call),
+		                 place.name);
+	if (code != 0)
+		return code;
+	TRY(versions_page(call, args, versions_make(call->client, &list), ret_result));
+	if (!json_get_flag(args, "changes"))
+		return 0;
+	return add_changes(call, &place, json_object_get(*ret_result, "items"), &list);
 }
 
 int documents_show_version(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct document_place place;
-	if (call->documents->locate(call, args, &place) == 0)
-		*ret_result = fetch_version(call, &place, json_get_number(args, "version"));
+	TRY(call->documents->locate(call, args, &place));
+	*ret_result = fetch_version(call, &place, json_get_number(args, "version"));
 	return call->err.code;
 }
 
 int documents_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct document_place place;
-	if (call->documents->locate(call, args, &place) != 0)
+	TRY(call->documents->locate(call, args, &place));
+	json_auto_t *own = json_copy(args);
+	if (json_object_set_new(own, "document", fetch_version(call, &place, json_get_number(args, "to"))) != 0)
 		return call->err.code;
-	json_t *own = json_copy(args);
-	if (json_object_set_new(own, "document", fetch_version(call, &place, json_get_number(args, "to"))) == 0 &&
-	    call->documents->put(call, own, ret_result) == 0 &&
-	    strcmp(json_get_text(*ret_result, "result"), "unchanged") != 0)
+	const int code = call->documents->put(call, own, ret_result);
+	if (code == 0 && strcmp(json_get_text(*ret_result, "result"), "unchanged") != 0)
 		json_object_set_new(*ret_result, "result", json_string("rolled back"));
-	json_decref(own);
 	call->is_created = false;
-	return call->err.code;
+	return code;
 }
