@@ -1,33 +1,27 @@
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/explain/explain_json.h"
 #include "manager/clients/api/explain/explain_packet.h"
 #include "manager/clients/api/facts/caller.h"
 #include "manager/clients/rpc/traffic_fetch.h"
 
-static int trace(struct api_call *call, struct explain_trace *t)
+static int show_explanation(struct api_call *call, json_t *args, json_t **ret_result)
 {
+	SCOPED_MEMORY struct explain_trace *t = memory_array(1, sizeof *t);
+	if (t == nullptr)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	TRY(explain_packet_read(call, args, t));
 	const struct ip_addr *vip = t->vip != nullptr ? &t->vip->vip : &t->query.dst;
-	if (vip_arrivals_ask(call->client, vip, &call->nodes, &call->err) != 0 ||
-	    (!t->is_outbound && traffic_fetch_findings(call->client, vip, &call->failing, &call->err) != 0))
-		return call->err.code;
+	TRY(vip_arrivals_ask(call->client, vip, &call->nodes, &call->err));
+	if (!t->is_outbound)
+		TRY(traffic_fetch_findings(call->client, vip, &call->failing, &call->err));
 	t->muxes = &call->nodes;
 	t->failing = call->failing;
 	explain_trace_run(call->client, t);
 	if (caller_is_refused(call, &t->err))
-		call->err = t->err;
-	return call->err.code;
-}
-
-static int explain(struct api_call *call, json_t *args, json_t **ret_result)
-{
-	struct explain_trace *t = memory_array(1, sizeof *t);
-	if (t == nullptr)
-		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	const int code = explain_packet_read(call, args, t) != 0 ? call->err.code : trace(call, t);
-	if (code == 0)
-		*ret_result = explain_json_make(t);
-	memory_free(t);
-	return code;
+		return error_copy(&call->err, &t->err);
+	*ret_result = explain_json_make(t);
+	return 0;
 }
 
 static const struct shape shapes[] = {
@@ -78,7 +72,7 @@ static const struct operation operations[] = {
 		  ARG("protocol", ARG_TEXT, IN_QUERY,
 	          "tcp, udp, icmp or a number. The default is tcp, or udp if the port serves only that."),
 		  ARG("address", ARG_ADDRESS, IN_QUERY, "The VIP from which the DIP sends, or an address that it routes for.")),
-	  .result = "Explanation", .run = explain },
+	  .result = "Explanation", .run = show_explanation },
 	{ 0 },
 };
 

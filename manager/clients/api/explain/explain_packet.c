@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
@@ -26,7 +27,8 @@ const char *explain_place_format(const struct ip_addr *addr, uint16_t port, char
 	return port != 0 ? ip_endpoint_format(addr, port, buf) : ip_addr_format(addr, buf);
 }
 
-// Also takes NAME[@TENANT][:PORT], and a protocol behind the port.
+// Reads the destination, which is an address with an optional port, or a VIP as NAME[@TENANT][:PORT]. A protocol may
+// follow the port.
 static int read_destination(struct api_call *call, const char *text, struct explain_query *q)
 {
 	struct error why = {};
@@ -60,7 +62,7 @@ static void keep_in_network(struct api_call *call, struct explain_trace *t)
 		t->network = network;
 }
 
-// Leaves 0 if none is given.
+// Parses the protocol. If `text` is null, *ret_protocol stays 0.
 static int read_protocol(struct api_call *call, const char *text, uint8_t *ret_protocol)
 {
 	if (text == nullptr ||
@@ -74,7 +76,7 @@ static bool has_ports(uint8_t protocol)
 	return protocol == IP_PROTO_TCP || protocol == IP_PROTO_UDP;
 }
 
-// TCP, unless only UDP is served at that port.
+// Returns TCP, unless the VIP serves only UDP at the destination port.
 static uint8_t guess_protocol(const struct explain_trace *t)
 {
 	const uint16_t port = t->query.dst_port;
@@ -84,7 +86,7 @@ static uint8_t guess_protocol(const struct explain_trace *t)
 	return is_udp ? IP_PROTO_UDP : IP_PROTO_TCP;
 }
 
-// The port of the only endpoint of this protocol; 0: there is none, or there are several.
+// Returns the port of the VIP's only endpoint with this protocol, or 0 if there are none or several.
 static uint16_t only_port(const struct vip_config *vip, uint8_t protocol)
 {
 	uint16_t port = 0;
@@ -120,19 +122,17 @@ static int complete_ports(struct api_call *call, struct explain_trace *t, const 
 	return 0;
 }
 
-// The trace fetches the other objects as it meets them.
+// Fetches the objects of the packet's source and destination. The trace fetches the other objects as it meets them.
 static int get_ends(struct api_call *call, struct explain_trace *t)
 {
 	const struct explain_query *q = &t->query;
-	int code = api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &q->src, 0));
-	if (code != 0)
-		return code;
+	TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &q->src, 0)));
 	keep_in_network(call, t);
-	code = api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &q->dst, WITH_HISTORY));
-	return code != 0 ? code : api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &q->dst, 0));
+	TRY(api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &q->dst, WITH_HISTORY)));
+	return api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &q->dst, 0));
 }
 
-// From a VM, or to a VIP.
+// Decides whether the packet comes from a VM or goes to a VIP.
 static int find_direction(struct api_call *call, struct explain_trace *t, const char *source, const char *destination)
 {
 	const struct dip_info *sender = store_lookup_dip(t->state, &t->query.src);
@@ -165,9 +165,9 @@ int explain_packet_read(struct api_call *call, const json_t *args, struct explai
 		return api_refuse(call, "source: %s", why.text);
 	q->source = json_get_addr(args, "address");
 	t->state = &call->state;
-	if (read_protocol(call, json_string_value(json_object_get(args, "protocol")), &q->protocol) != 0 ||
-	    read_destination(call, destination, q) != 0 || get_ends(call, t) != 0 ||
-	    find_direction(call, t, source, destination) != 0)
-		return call->err.code;
+	TRY(read_protocol(call, json_string_value(json_object_get(args, "protocol")), &q->protocol));
+	TRY(read_destination(call, destination, q));
+	TRY(get_ends(call, t));
+	TRY(find_direction(call, t, source, destination));
 	return complete_ports(call, t, destination);
 }

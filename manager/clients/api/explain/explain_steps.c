@@ -39,7 +39,7 @@ static void begin_step(json_t *steps, const char *place, const char *name)
 }
 
 // Adds a line to the last step.
-__attribute__((format(printf, 3, 4))) static void say(json_t *steps, const char *topic, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void say_line(json_t *steps, const char *topic, const char *format, ...)
 {
 	va_list args;
 	va_start(args, format);
@@ -49,7 +49,8 @@ __attribute__((format(printf, 3, 4))) static void say(json_t *steps, const char 
 }
 
 // Gives the last step its outcome and its summary.
-__attribute__((format(printf, 3, 4))) static void conclude(json_t *steps, const char *outcome, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void conclude_step(json_t *steps, const char *outcome, const char *format,
+                                                                ...)
 {
 	va_list args;
 	va_start(args, format);
@@ -77,7 +78,8 @@ static bool may_route(const struct explain_trace *t, const struct node_status *m
 	return !t->vip->announced.is_by_pool || announce_gap_row(gap)->level >= LEVEL_ANNOUNCED;
 }
 
-// "mux1", "mux1 and mux2", "mux1, mux2, mux3 and 3 more". Returns their number.
+// Formats the muxes in this state that may route the VIP, as "mux1", "mux1 and mux2" or "mux1, mux2, mux3 and 3 more".
+// Returns their number.
 static uint32_t format_muxes(const struct explain_trace *t, enum node_state state, char *buf, size_t size)
 {
 	const struct node_list *muxes = t->muxes;
@@ -97,7 +99,8 @@ static uint32_t format_muxes(const struct explain_trace *t, enum node_state stat
 	return n;
 }
 
-// A mux is in the state "announcing" also if it has no BGP. A packet that has arrived proves that there is a route after all.
+// Returns true if routers may have a route to the VIP. The state "announcing" does not prove that, because a mux
+// without BGP has that state too. A packet that has arrived does prove it.
 static bool may_have_route(const struct explain_trace *t)
 {
 	for (uint32_t i = 0; i < t->muxes->n; i++)
@@ -131,35 +134,35 @@ static void say_route(json_t *steps, const struct explain_trace *t)
 	const struct store_mark *blackhole = store_lookup_vip_mark(t->state, OBJECT_VIP_BLACKHOLE, &t->vip->vip);
 	begin_step(steps, "router", nullptr);
 	if (t->vip->vm.is_direct)
-		say(steps, "route", "the VM's host announces %s; muxes only forward packets that arrive by a shorter prefix",
-		    vip);
+		say_line(steps, "route",
+		         "the VM's host announces %s; muxes only forward packets that arrive by a shorter prefix", vip);
 	else if (blackhole != nullptr && blackhole->info.mux[0] != '\0')
-		say(steps, "route", "%s is withdrawn at %s, which it floods; the other muxes announce it", vip,
-		    blackhole->info.mux);
+		say_line(steps, "route", "%s is withdrawn at %s, which it floods; the other muxes announce it", vip,
+		         blackhole->info.mux);
 	else if (blackhole != nullptr)
-		say(steps, "route", "%s is black-holed: no mux announces it", vip);
+		say_line(steps, "route", "%s is black-holed: no mux announces it", vip);
 	else if (explain_trace_is_withdrawn(t))
-		say(steps, "route",
-		    "%s is withdrawn, since all its backends are down; muxes still forward packets that reach them", vip);
+		say_line(steps, "route",
+		         "%s is withdrawn, since all its backends are down; muxes still forward packets that reach them", vip);
 	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != nullptr)
-		say(steps, "route", "%s is diverted: routers send its packets to be scrubbed first", vip);
+		say_line(steps, "route", "%s is diverted: routers send its packets to be scrubbed first", vip);
 	else if (t->vip->announced.is_by_pool && announce_gaps_level(gaps) < LEVEL_ANNOUNCED)
-		say(steps, "route", "no mux announces %s: %s", vip,
-		    gap_view_explain(t->muxes, t->state, &t->vip->vip, gaps, text));
+		say_line(steps, "route", "no mux announces %s: %s", vip,
+		         gap_view_explain(t->muxes, t->state, &t->vip->vip, gaps, text));
 	else if (segment_view_applies(t->muxes) && t->vip->announced.by_bgp && n > 0)
-		say(steps, "route", "%s, and routers get its route from %s", segment_view_format(t->muxes, &t->vip->vip, text),
-		    muxes);
+		say_line(steps, "route", "%s, and routers get its route from %s",
+		         segment_view_format(t->muxes, &t->vip->vip, text), muxes);
 	else if (segment_view_applies(t->muxes))
-		say(steps, "route", "%s", segment_view_format(t->muxes, &t->vip->vip, muxes));
+		say_line(steps, "route", "%s", segment_view_format(t->muxes, &t->vip->vip, muxes));
 	else if (n == 0)
-		say(steps, "route", "no mux announces %s, so its packets do not reach the site", vip);
+		say_line(steps, "route", "no mux announces %s, so its packets do not reach the site", vip);
 	else if (!may_have_route(t))
-		say(steps, "route", "no mux announces %s: %s", vip, segment_view_explain(t->muxes, &t->vip->vip, false));
+		say_line(steps, "route", "no mux announces %s: %s", vip, segment_view_explain(t->muxes, &t->vip->vip, false));
 	else if (n == 1)
-		say(steps, "route", "%s announces %s", muxes, vip);
+		say_line(steps, "route", "%s announces %s", muxes, vip);
 	else
-		say(steps, "route", "%s announce %s; routers choose one of them for each connection", muxes, vip);
-	conclude(steps, is_routed(t, blackhole, n) ? "passed" : "dropped", "%s", last_text(steps));
+		say_line(steps, "route", "%s announce %s; routers choose one of them for each connection", muxes, vip);
+	conclude_step(steps, is_routed(t, blackhole, n) ? "passed" : "dropped", "%s", last_text(steps));
 }
 
 static void say_endpoint(json_t *steps, const struct explain_trace *t, const struct endpoint *e)
@@ -168,16 +171,17 @@ static void say_endpoint(json_t *steps, const struct explain_trace *t, const str
 	const uint32_t percent = dip_health_start_percent(t->state, &t->vip->vip, e, &t->at_mux.owner);
 	const struct endpoint_dip *owner = endpoint_lookup_dip(e, &t->at_mux.owner);
 	if (e->last_port != 0)
-		say(steps, "ports", "%s has the ports %s; the backend gets the one that the client asked for", e->name,
-		    endpoint_ports_format(e, text));
+		say_line(steps, "ports", "%s has the ports %s; the backend gets the one that the client asked for", e->name,
+		         endpoint_ports_format(e, text));
 	if (owner != nullptr && owner->is_backup)
-		say(steps, "backup", "%s is a backup, and too few other backends are eligible",
-		    ip_addr_format(&owner->dip, text));
+		say_line(steps, "backup", "%s is a backup, and too few other backends are eligible",
+		         ip_addr_format(&owner->dip, text));
 	if (e->balance == BALANCE_LOAD)
-		say(steps, "balance",
-		    "if the bucket's owner is busy, it may pass a new connection to a backend with less load");
+		say_line(steps, "balance",
+		         "if the bucket's owner is busy, it may pass a new connection to a backend with less load");
 	if (percent < 100)
-		say(steps, "slow start", "%s has %u %% of its weight so far", ip_addr_format(&t->at_mux.owner, text), percent);
+		say_line(steps, "slow start", "%s has %u %% of its weight so far", ip_addr_format(&t->at_mux.owner, text),
+		         percent);
 }
 
 static bool has_mark(const struct explain_answer *a, uint16_t bit)
@@ -195,57 +199,58 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 	// In these endpoints, a flagged bucket or a pin does not show that the bucket had another owner.
 	const bool may_be_elsewhere = has_mark(a, ENCAP_UNSETTLED) || (e != nullptr && e->balance == BALANCE_LOAD);
 	if (a->n_buckets > 0)
-		say(steps, "endpoint", "%s%sbucket %u of %u belongs to %s%s", e != nullptr ? e->name : "",
-		    e != nullptr ? ": " : "", a->bucket, a->n_buckets, IP_ADDR_TEXT(&a->owner),
-		    a->had_others && !may_be_elsewhere ? "; other backends owned it before" : "");
+		say_line(steps, "endpoint", "%s%sbucket %u of %u belongs to %s%s", e != nullptr ? e->name : "",
+		         e != nullptr ? ": " : "", a->bucket, a->n_buckets, IP_ADDR_TEXT(&a->owner),
+		         a->had_others && !may_be_elsewhere ? "; other backends owned it before" : "");
 	else if (a->has_endpoint)
-		say(steps, "endpoint", "%s has no backend available", e != nullptr ? e->name : "it");
+		say_line(steps, "endpoint", "%s has no backend available", e != nullptr ? e->name : "it");
 	if (e != nullptr && a->n_buckets > 0)
 		say_endpoint(steps, t, e);
 	if (e != nullptr && t->vip->stays_at_holder)
-		say(steps, "holder", "the VIP stays at its holder, so this mux prefers the backends on its own server");
+		say_line(steps, "holder", "the VIP stays at its holder, so this mux prefers the backends on its own server");
 	if (has_mark(a, ENCAP_STAND_IN))
-		say(steps, "stand-in",
-		    "this mux avoids an owner of the bucket, whose host it cannot reach or whose probe fails");
+		say_line(steps, "stand-in",
+		         "this mux avoids an owner of the bucket, whose host it cannot reach or whose probe fails");
 	if (a->is_pinned)
-		say(steps, "pin", "the connection is pinned to %s%s", IP_ADDR_TEXT(&a->dip),
-		    may_be_elsewhere ? "" : ", which had the bucket before");
+		say_line(steps, "pin", "the connection is pinned to %s%s", IP_ADDR_TEXT(&a->dip),
+		         may_be_elsewhere ? "" : ", which had the bucket before");
 	else if (a->passed_pin)
-		say(steps, "pin", "the connection was pinned to a backend that can no longer answer");
+		say_line(steps, "pin", "the connection was pinned to a backend that can no longer answer");
 	if (a->is_whole)
-		say(steps, "whole", "%s has the whole address", IP_ADDR_TEXT(&a->dip));
+		say_line(steps, "whole", "%s has the whole address", IP_ADDR_TEXT(&a->dip));
 	if (a->is_leased && !ip_addr_is_unspecified(&a->dip))
-		say(steps, "lease", "%s has leased the port for its outbound connections", IP_ADDR_TEXT(&a->dip));
+		say_line(steps, "lease", "%s has leased the port for its outbound connections", IP_ADDR_TEXT(&a->dip));
 }
 
 static void say_shares(json_t *steps, const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
-	say(steps, "ports", "the client's port decides which backend gets a connection; this example uses port %u",
-	    t->query.src_port);
+	say_line(steps, "ports", "the client's port decides which backend gets a connection; this example uses port %u",
+	         t->query.src_port);
 	for (uint32_t first = 0; first < a->n_dips; first += SHARES_PER_LINE) {
 		char line[SHARES_PER_LINE * (IP_ADDR_TEXT_BYTES + 16)] = "";
 		for (uint32_t i = first; i < a->n_dips && i < first + SHARES_PER_LINE; i++)
 			text_format(line + strlen(line), sizeof line - strlen(line), "%s%s %.1f %%", i > first ? ", " : "",
 			            IP_ADDR_TEXT(&a->dips[i].dip), 100.0 * a->dips[i].n_buckets / a->n_buckets);
-		say(steps, "", "%s", line);
+		say_line(steps, "", "%s", line);
 	}
 	if (a->n_dips == EXPLAIN_DIPS_MAX)
-		say(steps, "", "only the %d largest shares are listed", EXPLAIN_DIPS_MAX);
+		say_line(steps, "", "only the %d largest shares are listed", EXPLAIN_DIPS_MAX);
 }
 
 static void say_policy(json_t *steps, const struct explain_trace *t)
 {
 	const struct arrivals_sum arrivals = explain_trace_arrivals(t);
 	if (arrivals.is_limited)
-		say(steps, "policy",
-		    "limited: this packet would pass, but the VIP's limits have dropped others in the last %d s",
-		    LIMITED_LATELY_S);
+		say_line(steps, "policy",
+		         "limited: this packet would pass, but the VIP's limits have dropped others in the last %d s",
+		         LIMITED_LATELY_S);
 	else if (arrivals.is_over_share)
-		say(steps, "policy",
-		    "limited: this packet would pass, but an overloaded mux is dropping others above the VIP's fair share");
+		say_line(
+			steps, "policy",
+			"limited: this packet would pass, but an overloaded mux is dropping others above the VIP's fair share");
 	else
-		say(steps, "policy", "admitted: no access list, limit or fair share blocks it");
+		say_line(steps, "policy", "admitted: no access list, limit or fair share blocks it");
 	if (arrivals.is_limited || arrivals.is_over_share)
 		warn_of_last(steps);
 }
@@ -253,7 +258,7 @@ static void say_policy(json_t *steps, const struct explain_trace *t)
 static void say_cache(json_t *steps, const struct explain_answer *a)
 {
 	if (a->is_cached)
-		say(steps, "cache", "the kernel carries this flow by itself");
+		say_line(steps, "cache", "the kernel carries this flow by itself");
 }
 
 // Names the address to which a node really sends a member's packet, and says if the managers have another one.
@@ -265,9 +270,9 @@ static void say_locator(json_t *steps, const struct explain_trace *t, const stru
 		return;
 	ip_addr_format(&a->locator, text);
 	if (dip != nullptr && ip_addr_equal(&dip->locator, &a->locator))
-		say(steps, "locator", "the fabric carries it to %s, an address of %s", text, dip->host);
+		say_line(steps, "locator", "the fabric carries it to %s, an address of %s", text, dip->host);
 	else
-		say(steps, "locator", "the fabric carries it to %s, which is out of date", text);
+		say_line(steps, "locator", "the fabric carries it to %s, which is out of date", text);
 }
 
 static void say_mux(json_t *steps, const struct explain_trace *t)
@@ -275,48 +280,48 @@ static void say_mux(json_t *steps, const struct explain_trace *t)
 	const struct explain_answer *a = &t->at_mux;
 	char to[IP_ADDR_TEXT_BYTES];
 	begin_step(steps, "mux", t->mux);
-	say(steps, "mux", "%s was asked; it is %s%s", t->mux, a->state, a->is_overloaded ? " and overloaded" : "");
+	say_line(steps, "mux", "%s was asked; it is %s%s", t->mux, a->state, a->is_overloaded ? " and overloaded" : "");
 	if (a->n_dips > 0)
 		say_shares(steps, t);
 	if (a->verdict == EXPLAIN_DROPPED) {
-		say(steps, "dropped", "by the mux: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
-		conclude(steps, "dropped", "%s", explain_reason_text(a->reason));
+		say_line(steps, "dropped", "by the mux: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
+		conclude_step(steps, "dropped", "%s", explain_reason_text(a->reason));
 		return;
 	}
 	say_policy(steps, t);
 	say_bucket(steps, t);
 	if (a->verdict == EXPLAIN_SENT) {
-		say(steps, "tunnel", "%s -> %s", IP_ADDR_TEXT(&a->from), ip_addr_format(&a->to, to));
+		say_line(steps, "tunnel", "%s -> %s", IP_ADDR_TEXT(&a->from), ip_addr_format(&a->to, to));
 		say_locator(steps, t, a);
 		say_cache(steps, a);
-		conclude(steps, "passed", "the mux sends the packet through a tunnel to %s", to);
+		conclude_step(steps, "passed", "the mux sends the packet through a tunnel to %s", to);
 	} else if (a->reason[0] != '\0') {
 		const char *why = a->has_endpoint ? "the endpoint has no eligible backend"
 		                                  : "the VIP has no endpoint for it (when_no_endpoint)";
-		say(steps, "answered", "by the mux, which refuses the connection: %s", why);
-		conclude(steps, "dropped", "the mux refuses the connection: %s", why);
+		say_line(steps, "answered", "by the mux, which refuses the connection: %s", why);
+		conclude_step(steps, "dropped", "the mux refuses the connection: %s", why);
 	} else {
-		say(steps, "answered", "by the mux itself");
-		conclude(steps, "answered", "the mux answers the packet itself");
+		say_line(steps, "answered", "by the mux itself");
+		conclude_step(steps, "answered", "the mux answers the packet itself");
 	}
 }
 
 static void say_flow(json_t *steps, const struct explain_answer *a)
 {
 	if (a->is_whole)
-		say(steps, "flow", "none is needed: the VM has the whole address");
+		say_line(steps, "flow", "none is needed: the VM has the whole address");
 	else if (a->flow[0] != '\0')
-		say(steps, "flow", "%s, idle for %u s%s%s", a->flow, a->silent_s,
-		    a->is_direct ? ", direct between the hosts (Fastpath)" : "",
-		    a->begins ? "; a new flow would replace it" : "");
+		say_line(steps, "flow", "%s, idle for %u s%s%s", a->flow, a->silent_s,
+		         a->is_direct ? ", direct between the hosts (Fastpath)" : "",
+		         a->begins ? "; a new flow would replace it" : "");
 	else if (a->begins)
-		say(steps, "flow", "would begin here");
+		say_line(steps, "flow", "would begin here");
 	else
-		say(steps, "flow", "is not known here");
+		say_line(steps, "flow", "is not known here");
 	say_cache(steps, a);
 }
 
-// An agent delivers a packet whether or not the service listens.
+// Warns if the backend is unhealthy or its clients fail. An agent delivers a packet whether or not the service listens.
 static void say_health(json_t *steps, const struct explain_trace *t, const struct ip_addr *dip)
 {
 	char health[DIP_HEALTH_TEXT_BYTES];
@@ -325,14 +330,14 @@ static void say_health(json_t *steps, const struct explain_trace *t, const struc
 		return;
 	const struct dip_health h = dip_health_of_endpoint(t->state, &t->vip->vip, e, dip);
 	if (h.unhealthy != nullptr || h.gone != nullptr) {
-		say(steps, "health", "%s: %s", IP_ADDR_TEXT(dip), dip_health_format(&h, false, health));
+		say_line(steps, "health", "%s: %s", IP_ADDR_TEXT(dip), dip_health_format(&h, false, health));
 		warn_of_last(steps);
 	}
 	for (uint32_t i = 0; i < t->failing.n; i++) {
 		const struct traffic_finding *f = &t->failing.items[i];
 		if (traffic_finding_is_fault(f) && f->key.protocol == e->protocol && f->key.port == e->port &&
 		    (ip_addr_equal(&f->key.dip, dip) || f->n_failing_dips == f->n_dips)) {
-			say(steps, "clients", "%s", TRAFFIC_FINDING_TEXT(f));
+			say_line(steps, "clients", "%s", TRAFFIC_FINDING_TEXT(f));
 			warn_of_last(steps);
 		}
 	}
@@ -346,7 +351,7 @@ static void begin_step_at(json_t *steps, const struct dip_info *dip)
 		begin_step(steps, "vm", dip != nullptr ? dip->vm : nullptr);
 }
 
-// The sender is a backend of the endpoint that it calls.
+// Adds a line if the sender is a backend of the endpoint that it connects to.
 static void say_own_call(json_t *steps, const struct explain_trace *t)
 {
 	if (t->vip == nullptr)
@@ -360,7 +365,7 @@ static void say_own_call(json_t *steps, const struct explain_trace *t)
 		client = "a link-local client";
 	else if (is_server && !e->as_is && !t->vip->calls_itself_as_vip)
 		client = "a link-local client; `anantactl vip set --self-source vip` shows it the VIP instead";
-	say(steps, "itself", "the sender serves %s, too: if it gets its own connection, it sees %s", e->name, client);
+	say_line(steps, "itself", "the sender serves %s, too: if it gets its own connection, it sees %s", e->name, client);
 }
 
 static void say_vm(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
@@ -373,21 +378,21 @@ static void say_vm(json_t *steps, const struct explain_trace *t, const struct ex
 		            a->shown_port);
 	explain_place_format(a->as_is ? &a->vip : &a->dip, a->dip_port, place);
 	begin_step_at(steps, dip);
-	conclude(steps, "delivered", "the packet arrives at %s", place);
+	conclude_step(steps, "delivered", "the packet arrives at %s", place);
 	if (dip_info_is_machine(dip))
-		say(steps, "server", "%s itself gets it at %s%s", dip->host, place, port);
+		say_line(steps, "server", "%s itself gets it at %s%s", dip->host, place, port);
 	else
-		say(steps, "VM", "%s gets it at %s, interface %s%s", dip != nullptr ? dip->vm : "the VM", place, a->interface,
-		    port);
+		say_line(steps, "VM", "%s gets it at %s, interface %s%s", dip != nullptr ? dip->vm : "the VM", place,
+		         a->interface, port);
 	if (dip_info_is_machine(dip))
 		say_own_call(steps, t);
 	say_health(steps, t, &a->dip);
 	if (a->back == EXPLAIN_SENT || a->back == EXPLAIN_DELIVERED) {
-		say(steps, "back", "replies leave the host as %s and bypass the muxes",
-		    explain_place_format(&a->vip, a->vip_port, place));
+		say_line(steps, "back", "replies leave the host as %s and bypass the muxes",
+		         explain_place_format(&a->vip, a->vip_port, place));
 	} else {
-		say(steps, "back", "replies do not leave the host: %s (drop_%s)", explain_reason_text(a->back_reason),
-		    a->back_reason);
+		say_line(steps, "back", "replies do not leave the host: %s (drop_%s)", explain_reason_text(a->back_reason),
+		         a->back_reason);
 		warn_of_last(steps);
 	}
 }
@@ -406,9 +411,9 @@ static void say_owners(json_t *steps, const struct explain_trace *t, const struc
 		text_format(text + strlen(text), sizeof text - strlen(text), "%s%s", i > 1 ? ", " : "",
 		            IP_ADDR_TEXT(&a->dips[i].dip));
 	if (text[0] != '\0' && is_balanced_by_load(t))
-		say(steps, "owners", "the bucket's candidate and earlier owners: %s", text);
+		say_line(steps, "owners", "the bucket's candidate and earlier owners: %s", text);
 	else if (text[0] != '\0')
-		say(steps, "owners", "earlier owners of the bucket, newest first: %s", text);
+		say_line(steps, "owners", "earlier owners of the bucket, newest first: %s", text);
 }
 
 static void say_hop(json_t *steps, const struct explain_trace *t, const struct explain_hop *h)
@@ -416,31 +421,32 @@ static void say_hop(json_t *steps, const struct explain_trace *t, const struct e
 	const struct explain_answer *a = &h->answer;
 	char to[IP_ADDR_TEXT_BYTES];
 	begin_step(steps, "host", h->host);
-	say(steps, "host", "%s", h->host);
+	say_line(steps, "host", "%s", h->host);
 	say_owners(steps, t, a);
 	if (a->verdict == EXPLAIN_SENT && is_balanced_by_load(t)) {
-		say(steps, "flow", "%s, so the packet goes to %s",
-		    t->query.is_first ? "the bucket's owner and its candidate compare their loads" : "is not served here",
-		    ip_addr_format(&a->to, to));
-		conclude(steps, "passed", "the endpoint balances by load, and the agent forwards the packet to %s", to);
+		say_line(steps, "flow", "%s, so the packet goes to %s",
+		         t->query.is_first ? "the bucket's owner and its candidate compare their loads" : "is not served here",
+		         ip_addr_format(&a->to, to));
+		conclude_step(steps, "passed", "the endpoint balances by load, and the agent forwards the packet to %s", to);
 		return;
 	}
 	if (a->verdict == EXPLAIN_SENT) {
-		say(steps, "flow", "is not known here, so the packet goes to an earlier owner, %s", ip_addr_format(&a->to, to));
-		conclude(steps, "passed", "the agent does not know the connection, and forwards the packet to %s", to);
+		say_line(steps, "flow", "is not known here, so the packet goes to an earlier owner, %s",
+		         ip_addr_format(&a->to, to));
+		conclude_step(steps, "passed", "the agent does not know the connection, and forwards the packet to %s", to);
 		return;
 	}
 	say_flow(steps, a);
 	if (a->verdict == EXPLAIN_DELIVERED) {
-		conclude(steps, "passed", "the agent unwraps the packet and delivers it");
+		conclude_step(steps, "passed", "the agent unwraps the packet and delivers it");
 		say_vm(steps, t, a);
 	} else if (a->reason[0] != '\0') {
-		say(steps, "dropped", "by the agent: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
-		conclude(steps, "dropped", "%s", explain_reason_text(a->reason));
+		say_line(steps, "dropped", "by the agent: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
+		conclude_step(steps, "dropped", "%s", explain_reason_text(a->reason));
 	} else if (a->verdict == EXPLAIN_HELD) {
-		conclude(steps, "held", "the agent holds the packet");
+		conclude_step(steps, "held", "the agent holds the packet");
 	} else {
-		conclude(steps, "answered", "the agent handles the packet itself");
+		conclude_step(steps, "answered", "the agent handles the packet itself");
 	}
 }
 
@@ -448,10 +454,10 @@ static void say_hop(json_t *steps, const struct explain_trace *t, const struct e
 
 static void say_wall(json_t *steps, const char *text, const char *name)
 {
-	say(steps, "walls", "%s; the setting %s opens that", text, name);
+	say_line(steps, "walls", "%s; the setting %s opens that", text, name);
 }
 
-// Is the destination the DIP and port of an endpoint with an access list?
+// Returns true if the destination is the DIP and port of an endpoint that has an access list.
 static bool is_guarded_dip(const struct explain_trace *t)
 {
 	const uint16_t port = t->query.dst_port;
@@ -469,7 +475,8 @@ static bool is_guarded_dip(const struct explain_trace *t)
 	return false;
 }
 
-// The destination's host is not asked, so its wall is named without a verdict.
+// Names the firewall setting that affects the packet. The destination's host is not asked, so its firewall is named
+// without a verdict.
 static void say_walls(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
 {
 	const struct cluster_settings *s = &t->state->settings;
@@ -483,7 +490,7 @@ static void say_walls(json_t *steps, const struct explain_trace *t, const struct
 		say_wall(steps, "the destination's host applies an endpoint's access lists to its DIP, too", "walls.dips");
 }
 
-// The sentences of these reasons already say that the sender is told.
+// Returns true if the text of this drop reason already says that the sender is notified.
 static bool says_told(const char *reason)
 {
 	return strcmp(reason, drop_reason_name(DROP_SNAT_EXHAUSTED)) == 0 ||
@@ -500,16 +507,17 @@ static void say_sender(json_t *steps, const struct explain_trace *t, const struc
 	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
 	char place[IP_ENDPOINT_TEXT_BYTES];
 	begin_step_at(steps, dip);
-	conclude(steps, "passed", "the packet starts at %s", explain_place_format(&t->query.src, t->query.src_port, place));
+	conclude_step(steps, "passed", "the packet starts at %s",
+	              explain_place_format(&t->query.src, t->query.src_port, place));
 	if (t->n_hops == 0)
 		return;
 	if (dip_info_is_machine(dip))
-		say(steps, "server", "%s itself sends it", h->host);
+		say_line(steps, "server", "%s itself sends it", h->host);
 	else
-		say(steps, "VM", "%s, interface %s of %s", dip->vm, h->answer.interface, h->host);
+		say_line(steps, "VM", "%s, interface %s of %s", dip->vm, h->answer.interface, h->host);
 }
 
-// False: the packet goes no further.
+// Adds the step of the sender's host. Returns false if the packet goes no further.
 static bool say_first_host(json_t *steps, const struct explain_trace *t, const struct explain_hop *h)
 {
 	const struct explain_answer *a = &h->answer;
@@ -519,21 +527,21 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 	if (is_translated(t, a))
 		say_flow(steps, a);
 	if (a->verdict == EXPLAIN_ANSWERED && a->reason[0] == '\0') {
-		say(steps, "answered", "by the agent itself");
-		conclude(steps, "answered", "the agent answers the packet itself");
+		say_line(steps, "answered", "by the agent itself");
+		conclude_step(steps, "answered", "the agent answers the packet itself");
 	} else if (is_refused) {
-		say(steps, "refused", "%s (drop_%s)%s", explain_reason_text(a->reason), a->reason,
-		    a->verdict == EXPLAIN_ANSWERED && !says_told(a->reason) ? "; the sender is told" : "");
-		conclude(steps, "dropped", "%s", explain_reason_text(a->reason));
+		say_line(steps, "refused", "%s (drop_%s)%s", explain_reason_text(a->reason), a->reason,
+		         a->verdict == EXPLAIN_ANSWERED && !says_told(a->reason) ? "; the sender is told" : "");
+		conclude_step(steps, "dropped", "%s", explain_reason_text(a->reason));
 	} else if (a->verdict == EXPLAIN_HELD) {
-		say(steps, "held", "until the managers lease a SNAT port to the DIP");
-		conclude(steps, "held", "the packet waits for a SNAT port");
+		say_line(steps, "held", "until the managers lease a SNAT port to the DIP");
+		conclude_step(steps, "held", "the packet waits for a SNAT port");
 	} else if (is_translated(t, a)) {
-		say(steps, "source", "it leaves as %s", explain_place_format(&a->vip, a->vip_port, place));
-		conclude(steps, "passed", "the packet leaves with the source %s", place);
+		say_line(steps, "source", "it leaves as %s", explain_place_format(&a->vip, a->vip_port, place));
+		conclude_step(steps, "passed", "the packet leaves with the source %s", place);
 	} else {
-		say(steps, "source", "it leaves with the sender's own address");
-		conclude(steps, "passed", "the agent does not change the source");
+		say_line(steps, "source", "it leaves with the sender's own address");
+		conclude_step(steps, "passed", "the agent does not change the source");
 	}
 	say_walls(steps, t, a);
 	say_locator(steps, t, a);
@@ -544,17 +552,17 @@ static void say_onward(json_t *steps, const struct explain_trace *t, const struc
 {
 	if (a->verdict == EXPLAIN_DELIVERED) {
 		begin_step(steps, "vm", nullptr);
-		say(steps, "way", "to another backend on the same host");
-		conclude(steps, "delivered", "the packet arrives at a DIP on the same host");
+		say_line(steps, "way", "to another backend on the same host");
+		conclude_step(steps, "delivered", "the packet arrives at a DIP on the same host");
 	} else {
 		begin_step(steps, "router", nullptr);
-		conclude(steps, "passed", "the network routes the packet to %s", IP_ADDR_TEXT(&t->query.dst));
+		conclude_step(steps, "passed", "the network routes the packet to %s", IP_ADDR_TEXT(&t->query.dst));
 	}
 	if (!is_translated(t, a))
 		say_own_call(steps, t);
 	if (!t->has_mux && t->err.code == 0)
-		say(steps, "back", "replies reach %s without passing a mux",
-		    IP_ADDR_TEXT(is_translated(t, a) ? &a->vip : &t->query.src));
+		say_line(steps, "back", "replies reach %s without passing a mux",
+		         IP_ADDR_TEXT(is_translated(t, a) ? &a->vip : &t->query.src));
 }
 
 static void say_reply(json_t *steps, const struct explain_trace *t)
@@ -563,11 +571,11 @@ static void say_reply(json_t *steps, const struct explain_trace *t)
 	begin_step(steps, "mux", t->mux);
 	json_object_set_new(last_of(steps), "reply", json_true());
 	if (a->verdict == EXPLAIN_SENT)
-		say(steps, "back", "every mux sends replies to %s", IP_ADDR_TEXT(&a->dip));
+		say_line(steps, "back", "every mux sends replies to %s", IP_ADDR_TEXT(&a->dip));
 	else
-		say(steps, "back", "replies are dropped by %s: %s (drop_%s)", t->mux, explain_reason_text(a->reason),
-		    a->reason);
-	conclude(steps, a->verdict == EXPLAIN_SENT ? "passed" : "dropped", "%s", last_text(steps));
+		say_line(steps, "back", "replies are dropped by %s: %s (drop_%s)", t->mux, explain_reason_text(a->reason),
+		         a->reason);
+	conclude_step(steps, a->verdict == EXPLAIN_SENT ? "passed" : "dropped", "%s", last_text(steps));
 }
 
 static void say_receiver(json_t *steps, const struct explain_trace *t, const struct ip_addr *receiver)
@@ -577,35 +585,36 @@ static void say_receiver(json_t *steps, const struct explain_trace *t, const str
 	const struct dip_info *dip = store_lookup_dip(t->state, receiver);
 	const struct explain_answer *a = &h->answer;
 	begin_step(steps, "host", h->host);
-	say(steps, "host", "%s", h->host);
+	say_line(steps, "host", "%s", h->host);
 	if (a->verdict != EXPLAIN_DELIVERED) {
-		say(steps, "dropped", "by the agent: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
-		conclude(steps, "dropped", "%s", explain_reason_text(a->reason));
+		say_line(steps, "dropped", "by the agent: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
+		conclude_step(steps, "dropped", "%s", explain_reason_text(a->reason));
 		return;
 	}
-	conclude(steps, "passed", "the agent delivers the packet");
+	conclude_step(steps, "passed", "the agent delivers the packet");
 	begin_step_at(steps, dip);
 	explain_place_format(&t->query.dst, t->query.dst_port, place);
-	say(steps, "VM", "%s gets it at %s, interface %s", dip->vm, place, dip->interface);
-	conclude(steps, "delivered", "the packet arrives at %s", place);
+	say_line(steps, "VM", "%s gets it at %s, interface %s", dip->vm, place, dip->interface);
+	conclude_step(steps, "delivered", "the packet arrives at %s", place);
 }
 
-// If the next hop is on the sender's host, one answer covers both.
+// Adds the steps of a packet that follows a route of a private network. If the next hop is on the sender's host, one
+// answer of that agent covers both the sender and the next hop.
 static void say_routed(json_t *steps, const struct explain_trace *t, const struct ip_addr *next_hop)
 {
 	char via[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(next_hop, via);
 	begin_step(steps, "host", t->hops[0].host);
 	if (t->route.is_set)
-		say(steps, "route", "%s via %s", IP_PREFIX_TEXT(&t->route.prefix), via);
-	say(steps, "tunnel", "the packet goes unchanged to %s", via);
+		say_line(steps, "route", "%s via %s", IP_PREFIX_TEXT(&t->route.prefix), via);
+	say_line(steps, "tunnel", "the packet goes unchanged to %s", via);
 	say_locator(steps, t, &t->hops[0].answer);
-	conclude(steps, "passed", "the agent sends the packet through a tunnel to %s", via);
+	conclude_step(steps, "passed", "the agent sends the packet through a tunnel to %s", via);
 	if (t->err.code == 0 && store_lookup_dip(t->state, next_hop) != nullptr)
 		say_receiver(steps, t, next_hop);
 }
 
-// The hops from `first` on follow the mux.
+// Adds the steps from the router to the VIP's backend. `first` is the index of the first hop after the mux.
 static void say_way_to_vip(json_t *steps, const struct explain_trace *t, uint32_t first)
 {
 	say_route(steps, t);
@@ -644,7 +653,7 @@ static void say_error(json_t *steps, const struct explain_trace *t)
 	const char *name = is_mux ? t->mux : t->silent_host;
 	begin_step(steps, is_mux ? "mux" : "host", name[0] != '\0' ? name : nullptr);
 	json_object_set_new(last_of(steps), "reply", json_boolean(is_mux && t->is_outbound && t->network == nullptr));
-	conclude(steps, t->is_unattached ? "dropped" : "unknown", "%s", t->err.text);
+	conclude_step(steps, t->is_unattached ? "dropped" : "unknown", "%s", t->err.text);
 }
 
 json_t *explain_steps_make(const struct explain_trace *t)

@@ -17,7 +17,7 @@ const struct explain_answer *explain_trace_end(const struct explain_trace *t)
 	return t->has_mux ? &t->at_mux : nullptr;
 }
 
-// The VIP's holder, or one that announces the VIPs, or else any that answers.
+// Returns the mux to ask: the VIP's holder, or else a mux that announces VIPs, or else any mux that answers.
 static const char *choose_mux(const struct node_list *muxes)
 {
 	const char *best = "";
@@ -43,7 +43,7 @@ static int ask_mux(struct client *c, struct explain_trace *t, const struct expla
 	return t->err.code;
 }
 
-// The DIP whose packets are sent to this address: itself, or its via.
+// Returns the DIP whose packets are sent to this address, which is either the DIP itself or its `via`.
 static const struct dip_info *find_dip(const struct store *state, const struct ip_addr *to)
 {
 	const struct dip_info *dip = store_lookup_dip(state, to);
@@ -53,7 +53,7 @@ static const struct dip_info *find_dip(const struct store *state, const struct i
 	return dip;
 }
 
-static int fetch(struct client *c, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
+static int fetch_object(struct client *c, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
 {
 	const struct object_key key = object_key_of_addr(kind, addr);
 	if (ip_addr_is_unspecified(addr) || store_lookup(t->state, &key) != nullptr)
@@ -73,16 +73,17 @@ static int ask_host(struct client *c, struct explain_trace *t, const char *host,
 	}
 	text_copy(hop->host, sizeof hop->host, host);
 	t->n_hops++;
-	return fetch(c, t, OBJECT_DIP, &hop->answer.dip);
+	return fetch_object(c, t, OBJECT_DIP, &hop->answer.dip);
 }
 
-// A packet in a tunnel: from a mux, from an agent that knows who may have the connection, or along a route.
+// Follows an encapsulated packet from host to host. It comes from a mux, from an agent that knows which backend may
+// have the connection, or along a route.
 static void follow_tunnel(struct client *c, struct explain_trace *t, const struct explain_answer *first)
 {
 	uint32_t n_asked = 0;
 	for (const struct explain_answer *last = first; last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP;
 	     last = explain_trace_end(t)) {
-		if (fetch(c, t, OBJECT_DIP, &last->to) != 0)
+		if (fetch_object(c, t, OBJECT_DIP, &last->to) != 0)
 			return;
 		const struct dip_info *dip = find_dip(t->state, &last->to);
 		if (dip == nullptr) {
@@ -92,7 +93,7 @@ static void follow_tunnel(struct client *c, struct explain_trace *t, const struc
 			return;
 		}
 		const struct explain_query query = { .inner = last->outer };
-		t->n_hops -= t->n_hops == EXPLAIN_HOPS_MAX; // of a long search, the last place shows where it ends
+		t->n_hops -= t->n_hops == EXPLAIN_HOPS_MAX; // a long search reuses the last entry, to show where it ends
 		if (ask_host(c, t, dip->host, &query) != 0)
 			return;
 	}
@@ -104,7 +105,7 @@ static void run_inbound(struct client *c, struct explain_trace *t)
 		follow_tunnel(c, t, &t->at_mux);
 }
 
-// The answer of the other end, which comes to the VIP's port, or to the DIP itself.
+// Asks a mux about the destination's reply if that goes to the VIP's port, and not to the DIP itself.
 static void ask_about_answer(struct client *c, struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->hops[0].answer;
@@ -118,7 +119,7 @@ static void ask_about_answer(struct client *c, struct explain_trace *t)
 		(void)ask_mux(c, t, &answer);
 }
 
-// Both ends are the tenant's own, so the trace goes on to the receiver.
+// Follows a packet within a private network. Both ends belong to the tenant, so the trace goes on to the receiver.
 static void follow_in_network(struct client *c, struct explain_trace *t)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -127,7 +128,7 @@ static void follow_in_network(struct client *c, struct explain_trace *t)
 		run_inbound(c, t);
 		return;
 	}
-	if (fetch(c, t, OBJECT_DIP, dst) != 0)
+	if (fetch_object(c, t, OBJECT_DIP, dst) != 0)
 		return;
 	const struct dip_info *receiver = store_lookup_dip(t->state, dst);
 	if (receiver != nullptr) {
@@ -165,7 +166,7 @@ static void follow_route(struct client *c, struct explain_trace *t)
 		if (ip_prefix_contains(&route->prefix, &t->query.dst) && route->prefix.bits >= t->route.prefix.bits)
 			t->route = *route;
 	}
-	if (fetch(c, t, OBJECT_DIP, &t->hops[0].answer.next_hop) == 0)
+	if (fetch_object(c, t, OBJECT_DIP, &t->hops[0].answer.next_hop) == 0)
 		follow_tunnel(c, t, &t->hops[0].answer);
 }
 
@@ -180,11 +181,11 @@ static void run_outbound(struct client *c, struct explain_trace *t)
 		follow_route(c, t);
 	else if (t->network != nullptr && t->hops[0].answer.verdict == EXPLAIN_SENT)
 		follow_in_network(c, t);
-	else if (fetch(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
+	else if (fetch_object(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
 		ask_about_answer(c, t);
 }
 
-static void run(struct client *c, struct explain_trace *t, bool is_first)
+static void trace_once(struct client *c, struct explain_trace *t, bool is_first)
 {
 	t->query.is_first = is_first;
 	t->err = (struct error){};
@@ -209,12 +210,12 @@ void explain_trace_run(struct client *c, struct explain_trace *t)
 	const bool may_be_known = t->query.protocol == IP_PROTO_TCP && !t->is_example;
 	text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));
 	if (may_be_known)
-		run(c, t, false);
+		trace_once(c, t, false);
 	if (!may_be_known || (t->err.code == 0 && !is_known(t)))
-		run(c, t, t->query.protocol == IP_PROTO_TCP);
+		trace_once(c, t, t->query.protocol == IP_PROTO_TCP);
 }
 
-// Limits that were removed since no longer count.
+// Earlier drops do not count as a limit if the VIP's limits have been removed since.
 struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t)
 {
 	if (t->vip == nullptr)

@@ -1,5 +1,6 @@
 #include "manager/clients/api/facts/defaults.h"
 
+#include "common/base/scope.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/rpc/access_client.h"
 
@@ -11,8 +12,7 @@ int defaults_find_caller(struct api_call *call, struct identity *ret_who)
 	*ret_who = credentials_certificate(call->managers->credentials)->identity;
 	if (ret_who->role != IDENTITY_GATEWAY)
 		return 0;
-	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(access_client_get(call->client, nullptr, &reply, &call->err));
 	*ret_who = reply.tokens[0].who;
 	access_reply_fini(&reply);
 	return 0;

@@ -1,6 +1,7 @@
 #include "manager/clients/api/facts/vip_arrivals.h"
 
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/limits.h"
 #include "common/model/node_state.h"
@@ -96,7 +97,7 @@ void unused_vips_add(struct unused_vips *u, const struct node_list *nodes, const
 	addr_list_make_set(&u->vips);
 }
 
-// Do all lists reach this VIP?
+// Returns true if no mux has cut off its list of unused VIPs before this VIP.
 static bool is_covered(const struct node_list *muxes, const struct ip_addr *vip)
 {
 	for (uint32_t i = 0; i < muxes->n; i++) {
@@ -111,7 +112,7 @@ static bool is_covered(const struct node_list *muxes, const struct ip_addr *vip)
 struct unused_vips unused_vips_fetch(struct client *c, const struct store *state, const struct store *troubled)
 {
 	struct unused_vips u = { .may_be_more = true };
-	struct node_list muxes = {};
+	SCOPED(node_list_fini) struct node_list muxes = {};
 	struct error err = {};
 	for (uint32_t i = 0, n_pages = 0; u.may_be_more && i < state->vips.n && n_pages < PAGES_MAX; n_pages++) {
 		if (vip_arrivals_ask(c, &store_vip(state, i++)->vip, &muxes, &err) != 0)
@@ -120,7 +121,6 @@ struct unused_vips unused_vips_fetch(struct client *c, const struct store *state
 		while (i < state->vips.n && is_covered(&muxes, &store_vip(state, i)->vip))
 			i++;
 	}
-	node_list_fini(&muxes);
 	return u;
 }
 

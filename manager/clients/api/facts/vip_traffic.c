@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "manager/clients/api/facts/kernel_share.h"
 #include "manager/clients/rpc/traffic_fetch.h"
@@ -13,8 +14,13 @@ struct row_list {
 	struct traffic_row *items;
 	struct traffic_choice choice;
 	struct kernel_share at_hosts;
-	bool is_short; // of memory
+	bool is_short; // an allocation has failed
 };
+
+static void row_list_fini(struct row_list *list)
+{
+	memory_free(list->items);
+}
 
 static void keep_row(const struct traffic_row *row, const char *host, void *user)
 {
@@ -44,19 +50,19 @@ static bool take_place(struct traffic_choice *c, const struct traffic_row *row)
 	return true;
 }
 
-static void put(json_t *object, const char *name, uint64_t value)
+static void put_number(json_t *object, const char *name, uint64_t value)
 {
 	json_object_set_new(object, name, json_integer((json_int_t)value));
 }
 
 json_t *vip_traffic_put_volume(json_t *object, const struct traffic_counts *c)
 {
-	put(object, "begun", c->begun);
-	put(object, "open", c->open);
-	put(object, "packets_in", c->packets_in);
-	put(object, "packets_out", c->packets_out);
-	put(object, "bytes_in", c->bytes_in);
-	put(object, "bytes_out", c->bytes_out);
+	put_number(object, "begun", c->begun);
+	put_number(object, "open", c->open);
+	put_number(object, "packets_in", c->packets_in);
+	put_number(object, "packets_out", c->packets_out);
+	put_number(object, "bytes_in", c->bytes_in);
+	put_number(object, "bytes_out", c->bytes_out);
 	return object;
 }
 
@@ -70,7 +76,7 @@ static json_t *put_counts(json_t *object, const struct traffic_counts *c)
 {
 	vip_traffic_put_volume(object, c);
 	for (uint32_t i = 0; i < TRAFFIC_OUTCOMES; i++)
-		put(object, traffic_outcome_name(i), c->outcomes[i]);
+		put_number(object, traffic_outcome_name(i), c->outcomes[i]);
 	json_object_set_new(object, "handshake_p50_us", make_percentile(c, 50));
 	json_object_set_new(object, "handshake_p99_us", make_percentile(c, 99));
 	return object;
@@ -86,8 +92,8 @@ static json_t *put_endpoint_counts(json_t *object, const struct endpoint *e, con
 	put_counts(object, c);
 	if (e->balance != BALANCE_LOAD)
 		return object;
-	put(object, "passed", c->passed);
-	put(object, "taken", c->taken);
+	put_number(object, "passed", c->passed);
+	put_number(object, "taken", c->taken);
 	json_object_set_new(object, "passed_percent", json_real(traffic_counts_passed_permille(c) / 10.0));
 	return object;
 }
@@ -134,7 +140,7 @@ static json_t *make_others(struct row_list *rows, enum traffic_source kind)
 			continue;
 		json_t *item = vip_traffic_put_volume(make_dip(row), &row->counts);
 		if (kind == TRAFFIC_OF_SNAT) {
-			put(item, "refused", row->counts.outcomes[TRAFFIC_LIMITED]);
+			put_number(item, "refused", row->counts.outcomes[TRAFFIC_LIMITED]);
 		} else {
 			json_object_del(item, "begun");
 			json_object_del(item, "open");
@@ -204,21 +210,18 @@ static json_t *make_totals(const struct row_list *rows)
 int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct traffic_choice choice, json_t *status)
 {
 	struct ip_addr addr = vip->vip;
-	struct row_list rows = { .choice = choice };
+	SCOPED(row_list_fini) struct row_list rows = { .choice = choice };
 	struct traffic_reader reader = { .ask = { .n_vips = 1, .vips = &addr },
 		                             .wants_snat_refusals = vip->n_snat_dips > 0,
 		                             .on_row = keep_row,
 		                             .on_host = keep_host,
 		                             .user = &rows };
-	put(status, "sampled_ms", clock_ms(CLOCK_REALTIME));
-	int code = traffic_fetch_rows(call->client, &call->state, &reader, &call->err);
-	if (code == 0 && rows.is_short)
-		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0) {
-		json_object_set_new(status, "traffic", make_traffic(call, vip, &rows, reader.n_silent));
-		put_kernel(json_object_get(status, "traffic"), &call->nodes, &rows.at_hosts);
-		json_object_set_new(status, "totals", make_totals(&rows));
-	}
-	memory_free(rows.items);
-	return code;
+	put_number(status, "sampled_ms", clock_ms(CLOCK_REALTIME));
+	TRY(traffic_fetch_rows(call->client, &call->state, &reader, &call->err));
+	if (rows.is_short)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	json_object_set_new(status, "traffic", make_traffic(call, vip, &rows, reader.n_silent));
+	put_kernel(json_object_get(status, "traffic"), &call->nodes, &rows.at_hosts);
+	json_object_set_new(status, "totals", make_totals(&rows));
+	return 0;
 }

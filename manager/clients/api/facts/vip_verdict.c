@@ -1,5 +1,6 @@
 #include "manager/clients/api/facts/vip_verdict.h"
 
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/node_state.h"
 #include "common/model/value_text.h"
@@ -20,7 +21,7 @@ static bool is_in_service(const struct node_status *mux)
 	return node_state_has_routes(node_state_parse(mux->state));
 }
 
-static bool announces(const struct node_status *mux, const struct ip_addr *vip)
+static bool mux_announces(const struct node_status *mux, const struct ip_addr *vip)
 {
 	return is_in_service(mux) && announce_gaps_level(mux_verdict_reported_gaps(mux, vip)) >= LEVEL_ANNOUNCED;
 }
@@ -30,7 +31,7 @@ static const struct fault_row *find_announcing_fault(const struct node_list *nod
 {
 	bool has_mux = false;
 	for (uint32_t i = 0; is_mux_at(nodes, i); i++) {
-		if (announces(&nodes->items[i], vip))
+		if (mux_announces(&nodes->items[i], vip))
 			return nullptr;
 		has_mux |= is_in_service(&nodes->items[i]);
 	}
@@ -56,7 +57,8 @@ bool vip_verdict_lacks_muxes(const struct vip_facts *facts)
 	return vip_verdict_of_route(facts, &(struct ip_addr){}).cause == &fault_rows[FAULT_NO_MUX];
 }
 
-// One mux is enough, since the routers give each mux a share of the clients.
+// Marks the VIP as failing or unreachable if a mux that announces it cannot reach its DIPs. One such mux is enough,
+// since the routers give each mux a share of the clients.
 static void evaluate_dips(const struct vip_facts *facts, struct vip_verdict *v)
 {
 	const struct node_list *nodes = facts->nodes;
@@ -64,7 +66,7 @@ static void evaluate_dips(const struct vip_facts *facts, struct vip_verdict *v)
 		const struct announce_status *a = &nodes->items[i].announce;
 		const struct unreached_vip *u =
 			sorted_lookup(&v->vip, a->unreached, a->n_unreached, sizeof *u, ip_addr_compare_items);
-		if (u == nullptr || !announces(&nodes->items[i], &v->vip))
+		if (u == nullptr || !mux_announces(&nodes->items[i], &v->vip))
 			continue;
 		if (facts->live != nullptr && u->cause == UNREACHED_HOST) // without a leader, the mux turns to spare DIPs
 			continue;
@@ -121,7 +123,8 @@ struct vip_verdict vip_verdict_of_addr(const struct vip_facts *facts, const stru
 
 // ---- suspects ----
 
-// Most runs are no fault, since a mux lists all VIPs of other segments.
+// Appends the first VIP of each run that has a fault. Most runs have none, since a mux lists all VIPs of other
+// segments.
 static int add_runs(const struct vip_facts *facts, const struct vip_run *runs, uint32_t n, struct addr_list *vips,
                     bool *has_more)
 {
@@ -138,14 +141,13 @@ static int add_runs(const struct vip_facts *facts, const struct vip_run *runs, u
 static int add_reported(const struct vip_facts *facts, const struct announce_status *a, struct addr_list *vips,
                         bool *has_more)
 {
-	int code = add_runs(facts, a->unannounced, a->n_unannounced, vips, has_more);
-	if (code == 0)
-		code = add_runs(facts, a->impaired, a->n_impaired, vips, has_more);
-	for (uint32_t i = 0; code == 0 && i < a->n_undelivered; i++)
-		code = addr_list_append(vips, &a->undelivered[i]);
-	for (uint32_t i = 0; code == 0 && i < a->n_unreached; i++)
-		code = addr_list_append(vips, &a->unreached[i].vip);
-	return code;
+	TRY(add_runs(facts, a->unannounced, a->n_unannounced, vips, has_more));
+	TRY(add_runs(facts, a->impaired, a->n_impaired, vips, has_more));
+	for (uint32_t i = 0; i < a->n_undelivered; i++)
+		TRY(addr_list_append(vips, &a->undelivered[i]));
+	for (uint32_t i = 0; i < a->n_unreached; i++)
+		TRY(addr_list_append(vips, &a->unreached[i].vip));
+	return 0;
 }
 
 int vip_verdict_list_suspects(const struct vip_facts *facts, struct addr_list *vips, bool *ret_has_more)

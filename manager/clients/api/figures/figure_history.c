@@ -26,10 +26,10 @@ struct figure_history {
 	pthread_mutex_t lock;
 	uint64_t first_step;
 	uint64_t round_ms; // when the present round began
-	uint64_t last_ms; // when the last finished one began; 0: there is none
-	uint64_t whole_ms; // the same for one that had all hosts
-	uint64_t full_step; // the last one in which something found no room; 0: none
-	uint64_t unread_step; // the same for readings
+	uint64_t last_ms; // when the last finished round began; 0: there is none
+	uint64_t whole_ms; // when the last round with all hosts began
+	uint64_t full_step; // the last step in which a series or reading found no room; 0: none
+	uint64_t unread_step; // the last step in which a reading found no room
 	bool is_selective;
 	struct figure_watch watches[FIGURES_WATCHES_MAX];
 	bool has_sums[RING];
@@ -43,8 +43,8 @@ static bool is_of_tenant(const struct figure_key *key)
 	return key->scope >= FIGURES_OF_TENANT;
 }
 
-// The series of a tenant are neighbours.
-static int compare(const void *wanted, const void *item)
+// Orders the series so that those of one tenant are adjacent.
+static int compare_series(const void *wanted, const void *item)
 {
 	const struct figure_key *a = wanted;
 	const struct figure_key *b = *(const struct figure_key *const *)item;
@@ -60,7 +60,7 @@ static int compare(const void *wanted, const void *item)
 
 static uint32_t find_place(const struct figure_history *h, const struct figure_key *key, bool *ret_is_found)
 {
-	return sorted_find(key, h->items, h->n, sizeof(struct series *), compare, ret_is_found);
+	return sorted_find(key, h->items, h->n, sizeof(struct series *), compare_series, ret_is_found);
 }
 
 struct figure_history *figure_history_create(void)
@@ -83,8 +83,8 @@ void figure_history_destroy(struct figure_history *h)
 
 // ---- the sampler ----
 
-// Hosts omit rows without traffic, so a sum without a part is 0. A node that says nothing leaves a gap, and
-// so does a VIP that a selective round leaves out.
+// Returns the value of a series in a step without a sample. Hosts omit rows without traffic, so a sum without a sample
+// is 0. A node that does not answer leaves a gap, and so does a VIP that a selective round leaves out.
 static float absent_value(const struct figure_history *h, const struct figure_key *key)
 {
 	return is_of_tenant(key) && key->figure != FIGURE_LEASED && !h->is_selective ? 0 : NAN;
@@ -277,7 +277,7 @@ void figure_history_watch(struct figure_history *h, const struct figure_watch *w
 	pthread_mutex_unlock(&h->lock);
 }
 
-// NULL stands for a sum that has no series.
+// Copies the last `n` values of a series, oldest first. A null `s` stands for a sum that has no series.
 static void copy_values(const struct figure_history *h, const struct series *s, uint32_t n, float *to)
 {
 	for (uint32_t i = 0; i < n; i++) {

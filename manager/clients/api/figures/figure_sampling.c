@@ -4,6 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/rpc/manager_link.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/rpc/traffic_fetch.h"
@@ -20,13 +21,13 @@ struct round {
 	bool *was_read; // the i-th node of the batch has an earlier reading
 };
 
-static void put(const struct round *r, struct figure_key key, enum figure figure, float value)
+static void put_figure(const struct round *r, struct figure_key key, enum figure figure, float value)
 {
 	key.figure = figure;
 	figure_history_add(r->history, &key, value);
 }
 
-// Returns whether the node has an earlier reading.
+// Adds the figures of a mux or host. Returns true if the node has an earlier reading.
 static bool add_node(const struct round *r, const struct node_status *node)
 {
 	const uint64_t counts[FIGURES_COUNTERS] = { node_sum_counter(node, "rx_packets"), node_sum_counter(node, "drops"),
@@ -39,15 +40,15 @@ static bool add_node(const struct round *r, const struct node_status *node)
 	if (node_sum_counter(node, LINK_CLOCK_COUNTER) == 0) // it has not answered
 		return false;
 	if (node->role == ROLE_AGENT)
-		put(r, key, FIGURE_FLOWS, (float)node_sum_counter(node, "flows"));
+		put_figure(r, key, FIGURE_FLOWS, (float)node_sum_counter(node, "flows"));
 	if (!figure_history_rate(r->history, hash_bytes(key.name, strlen(key.name), key.scope), counts, false, rates))
 		return false;
-	put(r, key, FIGURE_PACKETS, rates[0]);
-	put(r, key, FIGURE_DROPS, rates[1]);
+	put_figure(r, key, FIGURE_PACKETS, rates[0]);
+	put_figure(r, key, FIGURE_DROPS, rates[1]);
 	if (node->role == ROLE_MUX) {
-		put(r, site, FIGURE_PACKETS, rates[2]);
-		put(r, site, FIGURE_BITS, rates[3]);
-		put(r, key, FIGURE_BITS, rates[3]);
+		put_figure(r, site, FIGURE_PACKETS, rates[2]);
+		put_figure(r, site, FIGURE_BITS, rates[3]);
+		put_figure(r, key, FIGURE_BITS, rates[3]);
 	}
 	return true;
 }
@@ -66,50 +67,47 @@ static void add_row(const struct traffic_row *row, const char *host, void *user)
 	memcpy(key.name, row->tenant, sizeof key.name);
 	r->n_rows++;
 	if (is_snat)
-		put(r, key, FIGURE_LEASED, (float)row->n_leased_ports);
+		put_figure(r, key, FIGURE_LEASED, (float)row->n_leased_ports);
 	if (!figure_history_rate(r->history, id, counts, is_from_zero, rates))
 		return;
-	put(r, key, FIGURE_IN, rates[BITS_IN]);
-	put(r, key, FIGURE_OUT, rates[BITS_OUT]);
-	put(r, key, is_snat ? FIGURE_OUTBOUND : FIGURE_BEGUN, rates[BEGUN]);
-	put(r, key, FIGURE_FAILED, rates[FAILED]);
+	put_figure(r, key, FIGURE_IN, rates[BITS_IN]);
+	put_figure(r, key, FIGURE_OUT, rates[BITS_OUT]);
+	put_figure(r, key, is_snat ? FIGURE_OUTBOUND : FIGURE_BEGUN, rates[BEGUN]);
+	put_figure(r, key, FIGURE_FAILED, rates[FAILED]);
 	key.scope = FIGURES_OF_TENANT;
 	key.row = (struct traffic_key){};
 	if (!r->is_selective) {
-		put(r, key, FIGURE_BITS, rates[BITS_IN]);
-		put(r, key, FIGURE_PACKETS, rates[PACKETS_IN]);
+		put_figure(r, key, FIGURE_BITS, rates[BITS_IN]);
+		put_figure(r, key, FIGURE_PACKETS, rates[PACKETS_IN]);
 	}
 	if (row->key.kind != TRAFFIC_OF_ENDPOINT)
 		return;
 	key.scope = FIGURES_OF_DIP;
 	key.row = row->key;
 	key.row.dip = (struct ip_addr){};
-	put(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
+	put_figure(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
 	key.row.dip = row->key.dip;
-	put(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
-	put(r, key, FIGURE_FAILED, rates[FAILED]);
+	put_figure(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
+	put_figure(r, key, FIGURE_FAILED, rates[FAILED]);
 }
 
 static int add_batch(struct client *c, struct round *r, struct nodes_request *which, struct error *err)
 {
 	struct traffic_reader reader = { .ask = which->traffic, .on_row = add_row, .user = r };
-	struct message reply;
+	SCOPED(message_fini) struct message reply = {};
 	const struct message request = { .type = MESSAGE_NODES_REQUEST, .nodes_request = *which };
-	int code = client_request(c, &request, MESSAGE_NODES_REPLY, &reply, err);
-	if (code != 0)
-		return code;
+	TRY(client_request(c, &request, MESSAGE_NODES_REPLY, &reply, err));
+	which->from = reply.nodes.next;
 	r->batch = (struct node_list){ reply.nodes.n, reply.nodes.items };
 	r->n_nodes += r->batch.n;
-	r->was_read = memory_array(r->batch.n, sizeof *r->was_read);
-	for (uint32_t i = 0; r->was_read != nullptr && i < r->batch.n; i++)
+	SCOPED_MEMORY bool *was_read = memory_array(r->batch.n, sizeof *was_read);
+	if (was_read == nullptr)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	r->was_read = was_read;
+	for (uint32_t i = 0; i < r->batch.n; i++)
 		if (strcmp(r->batch.items[i].name, r->first_host) >= 0)
-			r->was_read[i] = add_node(r, &r->batch.items[i]);
-	code = r->was_read != nullptr ? traffic_fetch_rest(c, &r->batch, &reader, err)
-	                              : error_set(err, ERR_NO_MEMORY, "out of memory");
-	memory_free(r->was_read);
-	which->from = reply.nodes.next;
-	message_fini(&reply);
-	return code;
+			was_read[i] = add_node(r, &r->batch.items[i]);
+	return traffic_fetch_rest(c, &r->batch, &reader, err);
 }
 
 // Samples the hosts of the watches, with only the rows of the watched VIPs.
@@ -119,13 +117,11 @@ static int add_watched(struct client *c, struct round *r, struct error *err)
 	struct nodes_request which = {
 		.role = ROLE_AGENT, .detail = DETAIL_NONZERO, .is_paged = true, .traffic.vips = vips
 	};
-	struct figure_watch *watches = memory_array(FIGURES_WATCHES_MAX, sizeof *watches);
-	which.only = memory_array(FIGURES_WATCHES_MAX * FIGURES_WATCH_HOSTS, sizeof *which.only);
-	if (watches == nullptr || which.only == nullptr) {
-		memory_free(which.only);
-		memory_free(watches);
+	SCOPED_MEMORY struct figure_watch *watches = memory_array(FIGURES_WATCHES_MAX, sizeof *watches);
+	SCOPED_MEMORY struct node_name *hosts = memory_array(FIGURES_WATCHES_MAX * FIGURES_WATCH_HOSTS, sizeof *hosts);
+	if (watches == nullptr || hosts == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	}
+	which.only = hosts;
 	const uint32_t n = figure_history_list_watches(r->history, watches);
 	for (uint32_t i = 0; i < n; i++) {
 		if (watches[i].key.scope == FIGURES_OF_VIP)
@@ -136,12 +132,9 @@ static int add_watched(struct client *c, struct round *r, struct error *err)
 		}
 	}
 	which.traffic.page = which.traffic.n_vips > 0;
-	int code = 0;
-	for (bool has_more = n > 0; code == 0 && has_more; has_more = which.from.role != ROLE_NONE)
-		code = add_batch(c, r, &which, err);
-	memory_free(which.only);
-	memory_free(watches);
-	return code;
+	for (bool has_more = n > 0; has_more; has_more = which.from.role != ROLE_NONE)
+		TRY(add_batch(c, r, &which, err));
+	return 0;
 }
 
 int figure_sampling_run(struct client *c, struct figure_history *h, uint64_t now_ms, struct error *err)

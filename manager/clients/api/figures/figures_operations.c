@@ -1,8 +1,10 @@
-// The past of the console's charts. The gateway has the figures, and the managers say whether the caller may see them.
+// Serves the history behind the console's charts. The gateway has the figures, and the managers decide whether the
+// caller may see them.
 #include <math.h>
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/figures/figure_history.h"
@@ -13,7 +15,7 @@
 static const char *const figure_names[FIGURES] = { "bits", "packets", "drops",  "flows",    "in",
 	                                               "out",  "begun",   "failed", "outbound", "leased" };
 
-// All 0 selects the site.
+// A zeroed selector selects the site.
 struct selector_of_figures {
 	struct figure_key key;
 	const struct grant *grant; // of a tenant
@@ -46,17 +48,18 @@ static int select_node(struct api_call *call, enum node_role role, const char *n
 	text_copy(which.name, sizeof which.name, name);
 	text_copy(s->key.name, sizeof s->key.name, name);
 	s->key.scope = role == ROLE_MUX ? FIGURES_OF_MUX : FIGURES_OF_HOST;
-	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) == 0 && call->nodes.n == 0)
-		error_set(&call->err, ERR_NOT_FOUND, "%s: no %s \"%s\" is known", noun, noun, name);
-	return call->err.code;
+	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
+	if (call->nodes.n == 0)
+		return error_set(&call->err, ERR_NOT_FOUND, "%s: no %s \"%s\" is known", noun, noun, name);
+	return 0;
 }
 
 static int select_tenants(struct api_call *call, const struct identity *who, struct selector_of_figures *s)
 {
 	const struct ip_addr id = identity_id(who);
-	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 || // unlike its own grant, this takes the verb "read"
-	    api_query_more(call, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0)) != 0)
-		return call->err.code;
+	// This query checks that the tenant has the verb "read". The query for its own grant does not need that verb.
+	TRY(api_query(call, query_all(OBJECT_CLUSTER, 0)));
+	TRY(api_query_more(call, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0)));
 	*s = (struct selector_of_figures){ .key.scope = FIGURES_OF_TENANT, .grant = store_lookup_grant(&call->state, who) };
 	return 0;
 }
@@ -68,12 +71,11 @@ static int select_object(struct api_call *call, const json_t *args, struct selec
 	if (json_object_size(args) > 1)
 		return api_refuse(call, "give at most one of vip, mux and host");
 	if (json_given(args, "vip") != nullptr) {
-		const int code = vip_find(call, json_get_text(args, "vip"), WITH_DIPS, &found);
+		TRY(vip_find(call, json_get_text(args, "vip"), WITH_DIPS, &found));
 		*s = (struct selector_of_figures){ .key.scope = FIGURES_OF_VIP, .vip = found.config };
-		return code;
+		return 0;
 	}
-	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(access_client_get(call->client, nullptr, &reply, &call->err));
 	const struct identity who = reply.tokens[0].who;
 	access_reply_fini(&reply);
 	s->is_hidden = who.role != IDENTITY_OPERATOR && who.role != IDENTITY_VIEWER;
@@ -94,7 +96,7 @@ static bool add_watched_host(struct figure_watch *w, const char *host)
 }
 
 // Makes selective rounds sample the VIP or host. The gateway's own certificate may not ask where a VIP's DIPs are.
-static void watch(struct api_call *call, const struct selector_of_figures *s)
+static void watch_object(struct api_call *call, const struct selector_of_figures *s)
 {
 	struct figure_watch w = { .key = s->key, .looked_ms = clock_ms(CLOCK_MONOTONIC) };
 	bool fits = s->key.scope == FIGURES_OF_HOST && !s->is_hidden && add_watched_host(&w, s->key.name);
@@ -111,7 +113,7 @@ static void watch(struct api_call *call, const struct selector_of_figures *s)
 
 // ---- the answer ----
 
-// With `whole`, the values are shares of it.
+// Returns `n` values as a list. If `whole` is given, each value is divided by its counterpart in `whole`.
 static json_t *make_values(const float *values, const float *whole, uint32_t n)
 {
 	json_t *list = json_array();
@@ -123,7 +125,7 @@ static json_t *make_values(const float *values, const float *whole, uint32_t n)
 	return list;
 }
 
-// A tenant's grant may have several tenants, whose series add up.
+// Returns the series of one scope by their names. A grant may have several tenants, whose series are added up.
 static json_t *make_series(const struct figure_selection *all, enum figure_scope scope)
 {
 	json_t *series = json_object();
@@ -154,7 +156,8 @@ static const struct endpoint *find_endpoint(const struct vip_config *vip, const 
 	return nullptr;
 }
 
-// An endpoint's sum comes before its DIPs, and a DIP's bits before its failures.
+// Returns the series of the VIP's DIPs. In the selection, an endpoint's sum comes before its DIPs, and a DIP's bits
+// come before its failures.
 static json_t *make_dips(const struct figure_selection *all, const struct vip_config *vip)
 {
 	json_t *dips = json_array();
@@ -180,15 +183,14 @@ static json_t *make_dips(const struct figure_selection *all, const struct vip_co
 	return dips;
 }
 
-static int show(struct api_call *call, json_t *args, json_t **ret_result)
+static int show_figures(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct selector_of_figures selector = {};
 	struct figure_selection all;
 	if (call->figures == nullptr)
 		return error_set(&call->err, ERR_UNAVAILABLE, "only a gateway keeps the past of figures");
-	if (select_object(call, args, &selector) != 0)
-		return call->err.code;
-	watch(call, &selector);
+	TRY(select_object(call, args, &selector));
+	watch_object(call, &selector);
 	if (figure_history_select(call->figures, is_wanted, &selector, SERIES_MAX, &all) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	const uint64_t age_ms = all.last_ms != 0 ? clock_ms(CLOCK_MONOTONIC) - all.last_ms : 0;
@@ -209,7 +211,7 @@ static const struct operation operations[] = {
 	  ARGUMENTS(ARG("vip", ARG_TEXT, IN_QUERY, "A VIP's address, its name, or NAME@TENANT."),
 	            ARG("mux", ARG_MUX_NAME, IN_QUERY, "A mux. Only operators and viewers get its series."),
 	            ARG("host", ARG_HOST_NAME, IN_QUERY, "A host. Only operators and viewers get its series.")),
-	  .result = "Figures", .run = show },
+	  .result = "Figures", .run = show_figures },
 	{ 0 },
 };
 

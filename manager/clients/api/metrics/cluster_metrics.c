@@ -1,3 +1,4 @@
+#include "common/base/scope.h"
 #include "common/model/limits.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/base/private_addresses.h"
@@ -21,7 +22,7 @@
 
 #define SUMMED_VIPS_AT_ONCE 100000 // of all muxes that are asked together, which bounds the memory
 
-// A manager, mux, host or VIP: whose samples they are.
+// The manager, mux, host or VIP that a sample describes.
 struct sampled {
 	enum metric_subject kind;
 	const char *name; // NULL: all of this kind together
@@ -36,7 +37,7 @@ static void add_of(struct metrics *m, enum own_metric metric, const char *of, co
 	metrics_add(m, metric_format_own(metric, name), info->help, labels, value);
 }
 
-static void add(struct metrics *m, enum own_metric metric, const char *of, double value)
+static void add_sample(struct metrics *m, enum own_metric metric, const char *of, double value)
 {
 	add_of(m, metric, of, nullptr, value);
 }
@@ -63,18 +64,18 @@ static void add_manager(struct metrics *m, const struct replica_view *r)
 	char id[24];
 	text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
 	const struct sampled s = { OF_MANAGER, r->info.id != 0 ? id : r->info.api };
-	add(m, METRIC_MANAGER_UP, s.name, r->has_answered);
+	add_sample(m, METRIC_MANAGER_UP, s.name, r->has_answered);
 	if (!r->has_answered)
 		return;
-	add(m, METRIC_MANAGER_LEADER, s.name, r->reply.is_leader);
-	add(m, METRIC_MANAGER_TERM, s.name, (double)r->reply.term);
-	add(m, METRIC_MANAGER_APPLIED_INDEX, s.name, (double)r->reply.applied_index);
-	add(m, METRIC_MANAGER_VERSION, s.name, (double)r->reply.version);
+	add_sample(m, METRIC_MANAGER_LEADER, s.name, r->reply.is_leader);
+	add_sample(m, METRIC_MANAGER_TERM, s.name, (double)r->reply.term);
+	add_sample(m, METRIC_MANAGER_APPLIED_INDEX, s.name, (double)r->reply.applied_index);
+	add_sample(m, METRIC_MANAGER_VERSION, s.name, (double)r->reply.version);
 	for (uint32_t i = 0; i < r->reply.n_counters; i++)
 		add_counter(m, &s, &r->reply.counters[i]);
 }
 
-// One sample for each kind.
+// Adds one sample for each kind of alarm that the node reports, with the number of such alarms.
 static void add_troubles(struct metrics *m, enum own_metric metric, const struct node_status *node)
 {
 	for (uint32_t i = 0; i < node->n_troubles; i++) {
@@ -102,7 +103,7 @@ static void add_sessions(struct metrics *m, const struct node_status *mux)
 	}
 }
 
-// `metric` is the mux's, which stands for the host's, too.
+// Adds a sample about an uplink. `metric` names the metric of a mux. For a host, the host's counterpart is used.
 static void add_of_uplink(struct metrics *m, enum own_metric metric, const struct node_status *node,
                           const struct metric_label labels[METRIC_LABELS_MAX], double value)
 {
@@ -154,7 +155,7 @@ static void add_node(struct metrics *m, const struct store *state, const struct 
 		add_of(m, METRIC_HOST_STATE, node->name, "dormant", 1);
 		return;
 	}
-	add(m, is_mux ? METRIC_MUX_UP : METRIC_HOST_UP, node->name, !node_is_unreachable(node));
+	add_sample(m, is_mux ? METRIC_MUX_UP : METRIC_HOST_UP, node->name, !node_is_unreachable(node));
 	add_of(m, is_mux ? METRIC_MUX_STATE : METRIC_HOST_STATE, node->name,
 	       is_mux ? node->state : host_count_state(state, node), 1);
 	add_sessions(m, node);
@@ -164,7 +165,7 @@ static void add_node(struct metrics *m, const struct store *state, const struct 
 	for (uint32_t i = 0; i < node->n_uplinks; i++)
 		add_uplink(m, &s, node, &node->uplinks[i]);
 	add_groups(m, state, node);
-	add(m, is_mux ? METRIC_MUX_LAG : METRIC_HOST_LAG, node->name, (double)node_find_lag(state, node));
+	add_sample(m, is_mux ? METRIC_MUX_LAG : METRIC_HOST_LAG, node->name, (double)node_find_lag(state, node));
 	for (uint32_t i = 0; i < node->n_counters; i++)
 		add_counter(m, &s, &node->counters[i]);
 }
@@ -193,39 +194,36 @@ static int move_to_sums(struct node_status *mux, json_t *sums)
 static int add_summed_muxes(struct api_call *call, struct metrics *m)
 {
 	struct node_name names[LIMIT_MUXES];
-	struct node_list all = {};
-	json_t *sums = json_object();
+	SCOPED(node_list_fini) struct node_list all = {};
+	json_auto_t *sums = json_object();
 	const uint32_t n_at_once = 1 + SUMMED_VIPS_AT_ONCE / (call->state.vips.n + 1);
 	const struct nodes_request briefly = { .role = ROLE_MUX, .detail = DETAIL_BRIEF };
-	int code = client_list_nodes(call->client, &briefly, &all, &call->err);
-	for (uint32_t next = 0; code == 0 && next < all.n;) {
+	TRY(client_list_nodes(call->client, &briefly, &all, &call->err));
+	for (uint32_t next = 0; next < all.n;) {
 		struct nodes_request which = { .role = ROLE_MUX, .only = names };
-		struct node_list muxes = {};
+		SCOPED(node_list_fini) struct node_list muxes = {};
 		for (; next < all.n && which.n_only < MIN(n_at_once, LIMIT_MUXES); next++) {
 			names[which.n_only].role = ROLE_MUX;
 			memcpy(names[which.n_only++].name, all.items[next].name, NAME_BYTES);
 		}
-		code = client_list_nodes(call->client, &which, &muxes, &call->err);
-		for (uint32_t i = 0; code == 0 && i < muxes.n; i++) {
+		TRY(client_list_nodes(call->client, &which, &muxes, &call->err));
+		for (uint32_t i = 0; i < muxes.n; i++) {
 			if (move_to_sums(&muxes.items[i], sums) != 0)
-				code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-			else
-				add_node(m, &call->state, &muxes.items[i]);
+				return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+			add_node(m, &call->state, &muxes.items[i]);
 		}
-		node_list_fini(&muxes);
 	}
-	for (void *at = json_object_iter(sums); code == 0 && at != nullptr; at = json_object_iter_next(sums, at)) {
+	for (void *at = json_object_iter(sums); at != nullptr; at = json_object_iter_next(sums, at)) {
 		struct counter sum = {};
 		counter_parse(json_object_iter_key(at), &sum);
 		sum.value = (uint64_t)json_integer_value(json_object_iter_value(at));
 		add_counter(m, &(struct sampled){ .kind = OF_MUX }, &sum);
 	}
-	json_decref(sums);
-	node_list_fini(&all);
-	return code;
+	return 0;
 }
 
-// A further label would change the identity of the released series, so queries join them with this one.
+// Adds a series with the tenant and name of each VIP. A further label would change the identity of the released series,
+// so queries join those with this series.
 static void add_vip_names(struct metrics *m, const struct store *state)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
@@ -255,12 +253,12 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *found = store_lookup_vip(troubled, &store_vip(state, i)->vip);
 		ip_addr_format(&store_vip(state, i)->vip, vip);
-		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != nullptr ? vip_status_count_down(troubled, found) : 0);
+		add_sample(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != nullptr ? vip_status_count_down(troubled, found) : 0);
 		const struct vip_health health = vip_health_among(troubled, store_vip(state, i));
 		if (has_backups(store_vip(state, i)))
-			add(m, METRIC_VIP_BACKUPS_SERVING, vip, health.n_serving_backups);
+			add_sample(m, METRIC_VIP_BACKUPS_SERVING, vip, health.n_serving_backups);
 		if (store_vip(state, i)->when_all_down == ALL_DOWN_WITHDRAW)
-			add(m, METRIC_VIP_WITHDRAWN, vip, health.is_withdrawn);
+			add_sample(m, METRIC_VIP_WITHDRAWN, vip, health.is_withdrawn);
 		const char *away = vip_health_away(state, &store_vip(state, i)->vip);
 		if (away != nullptr)
 			add_of(m, METRIC_VIP_AWAY, vip, away, 1);
@@ -268,18 +266,17 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 	for (uint32_t i = 0; i < leases->n_pools; i++) {
 		const struct snat_pool_status *p = &leases->pools[i];
 		ip_addr_format(&p->vip, vip);
-		add(m, METRIC_VIP_SNAT_PORTS, vip, p->n_ports);
-		add(m, METRIC_VIP_SNAT_LEASED_PORTS, vip, p->n_held);
-		add(m, METRIC_VIP_SNAT_QUARANTINED_PORTS, vip, p->n_quarantined);
+		add_sample(m, METRIC_VIP_SNAT_PORTS, vip, p->n_ports);
+		add_sample(m, METRIC_VIP_SNAT_LEASED_PORTS, vip, p->n_held);
+		add_sample(m, METRIC_VIP_SNAT_QUARANTINED_PORTS, vip, p->n_quarantined);
 	}
 }
 
 // Adds the causes of ananta_vip_failing that the muxes report. They concern all endpoints of a VIP alike.
 static int add_verdicts(struct api_call *call, const struct store *troubled, struct metrics *m)
 {
-	struct node_list muxes = {};
-	if (vip_arrivals_ask_all(call->client, &muxes, &call->err) != 0)
-		return call->err.code;
+	SCOPED(node_list_fini) struct node_list muxes = {};
+	TRY(vip_arrivals_ask_all(call->client, &muxes, &call->err));
 	const struct vip_facts facts = { troubled, &call->failing, &muxes, nullptr };
 	for (uint32_t i = 0; i < call->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&call->state, i);
@@ -287,7 +284,6 @@ static int add_verdicts(struct api_call *call, const struct store *troubled, str
 		if (vip_verdict_is_by_muxes(&v))
 			add_of(m, METRIC_VIP_FAILING, IP_ADDR_TEXT(&vip->vip), v.cause->word, MAX(vip->n_endpoints, 1));
 	}
-	node_list_fini(&muxes);
 	return 0;
 }
 
@@ -297,10 +293,9 @@ static int ask_nodes(struct api_call *call, enum node_role role, struct metrics 
 	struct traffic_metrics traffic = traffic_metrics_plan(m, &call->state);
 	struct traffic_reader reader = { .ask = traffic.ask, .on_row = traffic_metrics_add_row, .user = &traffic };
 	const struct nodes_request which = { .role = role, .traffic = traffic.ask };
-	if (traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err) != 0 ||
-	    client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0 ||
-	    traffic_fetch_rest(call->client, &call->nodes, &reader, &call->err) != 0)
-		return call->err.code;
+	TRY(traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err));
+	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
+	TRY(traffic_fetch_rest(call->client, &call->nodes, &reader, &call->err));
 	traffic_metrics_finish(&traffic, &call->failing);
 	return 0;
 }
@@ -319,33 +314,24 @@ static void add_pool(struct metrics *m, const struct pool *pool)
 	}
 }
 
-// What only a leader can say.
+// Adds the metrics that only a leader can provide.
 static int add_cluster(struct api_call *call, bool sums_muxes, struct metrics *m)
 {
 	const struct leases_request pools = { .port = 1 }; // nobody leases that port
 	const struct query unhealthy = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS };
 	const struct store *state = &call->state;
 	const struct node_list *nodes = &call->nodes;
-	int code = api_query(call, query_all(OBJECT_VIP, 0));
-	if (code == 0)
-		code = api_query_more(call, query_all(OBJECT_GROUP, 0));
-	if (code == 0)
-		code = api_query_more(call, query_all(OBJECT_POOL, 0));
-	if (code == 0)
-		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
+	TRY(api_query(call, query_all(OBJECT_VIP, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_GROUP, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_POOL, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_HOST_GONE, 0)));
 	const struct store *troubled = &call->troubled;
-	if (code == 0)
-		code = client_query(call->client, unhealthy, &call->troubled, &call->err);
-	if (code == 0)
-		code = client_get_leases(call->client, &pools, &call->leases, &call->err);
-	if (code == 0)
-		code = ask_nodes(call, sums_muxes ? ROLE_AGENT : ROLE_NONE, m);
-	if (code == 0 && sums_muxes)
-		code = add_summed_muxes(call, m);
-	if (code == 0)
-		code = add_verdicts(call, troubled, m);
-	if (code != 0)
-		return code;
+	TRY(client_query(call->client, unhealthy, &call->troubled, &call->err));
+	TRY(client_get_leases(call->client, &pools, &call->leases, &call->err));
+	TRY(ask_nodes(call, sums_muxes ? ROLE_AGENT : ROLE_NONE, m));
+	if (sums_muxes)
+		TRY(add_summed_muxes(call, m));
+	TRY(add_verdicts(call, troubled, m));
 	for (uint32_t i = 0; i < nodes->n; i++) {
 		add_node(m, state, &nodes->items[i]);
 		node_status_fini(&call->nodes.items[i]); // its counters take more memory than their text
@@ -364,17 +350,16 @@ static void add_row_of_tenant(const struct traffic_row *row, const char *host, v
 		traffic_metrics_add_row(row, host, traffic);
 }
 
-// Only the traffic of its DIPs, which have the limit on pairs to themselves. It asks only their hosts.
+// Adds only the traffic of the tenant's DIPs, and asks only their hosts. No other tenant's DIPs count against the limit
+// on pairs.
 static int add_tenant(struct api_call *call, struct metrics *m, const char *tenant)
 {
-	if (api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS)));
 	struct traffic_metrics traffic = traffic_metrics_plan(m, &call->state);
 	struct traffic_reader reader = {
 		.ask = traffic.ask, .wants_snat_refusals = true, .on_row = add_row_of_tenant, .user = &traffic
 	};
-	if (traffic_fetch_rows(call->client, &call->state, &reader, &call->err) != 0)
-		return call->err.code;
+	TRY(traffic_fetch_rows(call->client, &call->state, &reader, &call->err));
 	traffic_metrics_finish(&traffic, &(struct traffic_findings){});
 	add_vip_names(m, &call->state);
 	return 0;
@@ -393,7 +378,7 @@ static int add_all(struct api_call *call, bool sums_muxes, struct metrics *m, bo
 	if (code == 0)
 		code = *ret_has_no_leader ? error_set(&call->err, ERR_UNAVAILABLE, "the managers have no leader")
 		                          : add_cluster(call, sums_muxes, m);
-	add(m, METRIC_CLUSTER_UP, nullptr, code == 0);
+	add_sample(m, METRIC_CLUSTER_UP, nullptr, code == 0);
 	return code;
 }
 
@@ -417,5 +402,5 @@ int cluster_metrics_gather(struct api_call *call, struct metrics_scope scope, st
 
 void cluster_metrics_add_down(struct metrics *m)
 {
-	add(m, METRIC_CLUSTER_UP, nullptr, 0);
+	add_sample(m, METRIC_CLUSTER_UP, nullptr, 0);
 }

@@ -41,7 +41,8 @@ bool name_lookup_applies(enum name_kind kind, const char *text)
 
 // ---- VIPs ----
 
-// The request's tenant may be the VIP's next one, so it only decides between several VIPs of the name.
+// Looks up a VIP by its name. The request may move the VIP to another tenant, so the request's tenant only decides
+// between several VIPs of that name.
 static int find_vip(struct api_call *call, const char *text, const struct name_context *context,
                     struct ip_addr *ret_vip)
 {
@@ -57,9 +58,8 @@ static int find_vip(struct api_call *call, const char *text, const struct name_c
 static int find_prefix(struct api_call *call, const char *text, struct ip_addr *ret_vip)
 {
 	struct ip_prefix prefix;
-	if (typed_prefix_parse_any(text, &prefix, &call->err) != 0 ||
-	    api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &prefix.addr, 0)) != 0)
-		return call->err.code;
+	TRY(typed_prefix_parse_any(text, &prefix, &call->err));
+	TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &prefix.addr, 0)));
 	const struct vip_config *vip = store_lookup_vip(&call->state, &prefix.addr);
 	if (vip == nullptr || vip->vm.prefix_bits != prefix.bits)
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: no VIP is the prefix %s", text);
@@ -74,18 +74,16 @@ static int find_vm(struct api_call *call, struct vm_scope in, const char *text, 
 	return vm_lookup(in, text, ret_dip, &call->err) == 0 ? 0 : error_prefix(&call->err, "vm: ");
 }
 
-// The VIP need not exist yet.
+// Finds the DIP of the named VM as a backend of the VIP context->peer. That VIP need not exist yet.
 static int find_backend(struct api_call *call, const char *text, const struct name_context *context,
                         struct ip_addr *ret_dip)
 {
 	const struct ip_addr *vip = &context->peer;
 	struct vm_scope in = { .state = &call->state };
-	if (vm_lookup_fetch(call->client, text, &call->state, &call->err) != 0)
-		return call->err.code;
+	TRY(vm_lookup_fetch(call->client, text, &call->state, &call->err));
 	if (ip_addr_is_unspecified(vip))
 		return find_vm(call, in, text, ret_dip);
-	if (api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_NETWORK)) != 0)
-		return call->err.code;
+	TRY(api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_NETWORK)));
 	in.family = vm_family_of(vip);
 	in.prefers_running = true;
 	in.tenant = context->tenant;
@@ -97,12 +95,11 @@ static int find_backend(struct api_call *call, const char *text, const struct na
 	return find_vm(call, in, text, ret_dip);
 }
 
-// Among several VMs of the name, one in the peer's own network wins.
+// Finds the DIP of the named VM. Among several VMs of that name, the VM in the peer's own network wins.
 static int find_client(struct api_call *call, const char *text, const struct ip_addr *peer, struct ip_addr *ret_dip)
 {
 	struct vm_scope in = { .state = &call->state, .prefers_running = true };
-	if (vm_lookup_fetch(call->client, text, &call->state, &call->err) != 0)
-		return call->err.code;
+	TRY(vm_lookup_fetch(call->client, text, &call->state, &call->err));
 	if (!ip_addr_is_unspecified(peer)) {
 		in.family = vm_family_of(peer);
 		in.network = vm_lookup_network(&call->state, peer);
@@ -124,7 +121,8 @@ static int find_destination(struct api_call *call, const char *text, const struc
 	return code == ERR_NOT_FOUND && store_n_addresses(&call->state) == 0 ? error_copy(&call->err, &no_vip) : code;
 }
 
-// One request stops all addresses of a member, so any of them stands for the interface.
+// Returns true if all addresses that match the text are in one private network. One request stops all addresses of a
+// member, so any of them stands for the interface.
 static bool find_only_member(const struct store *state, const char *text, struct ip_addr *ret_dip)
 {
 	struct vm_scope in = { .state = state };
@@ -140,15 +138,13 @@ static int find_dip_of_interface(struct api_call *call, const char *text, const 
 {
 	const struct vm_scope in = { .state = &call->state };
 	if (typed_addr_parse(text, ret_dip, nullptr) == 0) {
-		if (api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, ret_dip, WITH_NETWORK)) != 0)
-			return call->err.code;
+		TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, ret_dip, WITH_NETWORK)));
 		const struct dip_info *found = store_lookup_address(&call->state, ret_dip);
 		if (found == nullptr || dip_info_is_shared(found))
 			return error_set(&call->err, ERR_NOT_FOUND, "vm: no VM has %s as its own address", text);
 		return 0;
 	}
-	if (vm_lookup_fetch(call->client, text, &call->state, &call->err) != 0)
-		return call->err.code;
+	TRY(vm_lookup_fetch(call->client, text, &call->state, &call->err));
 	if (ip_addr_is_unspecified(dip))
 		return find_only_member(&call->state, text, ret_dip) ? 0 : find_vm(call, in, text, ret_dip);
 	const struct dip_info *given = store_lookup_address(&call->state, dip);
@@ -178,8 +174,7 @@ static int find_tenant_of_group(struct api_call *call, const char *name, char re
 	uint32_t n = 0;
 	struct query query = query_all(OBJECT_GROUP, 0);
 	text_format(query.filter.text, sizeof query.filter.text, "/%s", name);
-	if (api_query(call, query) != 0)
-		return call->err.code;
+	TRY(api_query(call, query));
 	for (uint32_t i = 0; i < call->state.groups.n; i++) {
 		const struct security_group *group = store_at(&call->state.groups, i);
 		if (strcmp(group->name, name) != 0)
@@ -201,10 +196,9 @@ static int find_tenant_of_group(struct api_call *call, const char *name, char re
 static int find_tenant_of_network(struct api_call *call, const char *name, char ret_tenant[NAME_BYTES])
 {
 	const struct network *network;
-	const int code = network_cache_find(call->client, name, "", &network, &call->err);
-	if (code == 0)
-		memcpy(ret_tenant, network->tenant, NAME_BYTES);
-	return code;
+	TRY(network_cache_find(call->client, name, "", &network, &call->err));
+	memcpy(ret_tenant, network->tenant, NAME_BYTES);
+	return 0;
 }
 
 int name_lookup(struct api_call *call, enum name_kind kind, const char *text, const struct name_context *context,

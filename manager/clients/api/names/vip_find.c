@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/qualified_name.h"
 #include "common/model/typed_addr.h"
 #include "common/model/value_text.h"
@@ -30,12 +31,12 @@ int vip_reference_parse(const char *text, struct vip_reference *ret_reference, s
 }
 
 struct matches {
-	struct vip_reference *wanted; // gets the address of the last one
+	struct vip_reference *wanted; // gets the address of the last match
 	uint32_t n;
 	char shown[ERROR_TEXT_BYTES];
 };
 
-static void consider(struct matches *m, const char *tenant, const char *name, const struct ip_addr *addr)
+static void count_if_matching(struct matches *m, const char *tenant, const char *name, const struct ip_addr *addr)
 {
 	const size_t used = strlen(m->shown);
 	if (strcmp(name, m->wanted->name) != 0 || (m->wanted->tenant[0] != '\0' && strcmp(tenant, m->wanted->tenant) != 0))
@@ -55,18 +56,17 @@ static int find_name(struct api_call *call, struct vip_reference *r, uint32_t wi
 	const struct ip_addr id = vip_name_id(r->tenant, r->name);
 	struct query query = query_addr(OBJECT_VIP, QUERY_NAMED, &id, with);
 	query.limit = MATCHES_COUNTED;
-	if (api_query(call, query) != 0)
-		return call->err.code;
+	TRY(api_query(call, query));
 	for (uint32_t i = 0; i < call->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&call->state, i);
-		consider(&m, vip->tenant, vip->name, &vip->vip);
+		count_if_matching(&m, vip->tenant, vip->name, &vip->vip);
 	}
 	query.kind = OBJECT_REST;
-	if (m.n == 0 && api_query_more(call, query) != 0)
-		return call->err.code;
+	if (m.n == 0)
+		TRY(api_query_more(call, query));
 	for (uint32_t i = 0; i < call->state.rests.n; i++) {
 		const struct pool_rest *rest = store_at(&call->state.rests, i);
-		consider(&m, rest->tenant, rest->name, &rest->addr);
+		count_if_matching(&m, rest->tenant, rest->name, &rest->addr);
 	}
 	if (m.n == 0)
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: \"%s%s%s\" is not an IP address, and no VIP has that name",
@@ -85,27 +85,26 @@ int vip_find_addr(struct api_call *call, const char *text, struct ip_addr *ret_a
 		return api_bad_request(call);
 	if (r.name[0] == '\0' && ip_addr_is_unspecified(&r.addr)) // in a key it would mean no VIP, or all of them
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s is not configured", text);
-	const int code = r.name[0] != '\0' ? find_name(call, &r, 0) : 0;
-	if (code == 0)
-		*ret_addr = r.addr;
-	return code;
+	if (r.name[0] != '\0')
+		TRY(find_name(call, &r, 0));
+	*ret_addr = r.addr;
+	return 0;
 }
 
 int vip_find_name(struct api_call *call, const char *name, const char *tenant, bool *ret_exists)
 {
-	struct api_call look = { .client = call->client, .managers = call->managers };
+	SCOPED(api_call_clear) struct api_call look = { .client = call->client, .managers = call->managers };
 	struct vip_reference r = {};
 	text_copy(r.name, sizeof r.name, name);
 	text_copy(r.tenant, sizeof r.tenant, tenant);
 	const int code = find_name(&look, &r, 0);
-	api_call_clear(&look);
 	*ret_exists = code == 0 || code == ERR_CONFLICT;
 	return *ret_exists || code == ERR_NOT_FOUND ? 0 : error_copy(&call->err, &look.err);
 }
 
 int vip_find_alias(struct api_call *call, const struct vip_reference *r, char ret_name[VIP_NAME_BYTES])
 {
-	struct api_call look = { .client = call->client, .managers = call->managers };
+	SCOPED(api_call_clear) struct api_call look = { .client = call->client, .managers = call->managers };
 	const struct ip_addr id = vip_name_alias_id(r->name);
 	struct query query = query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0);
 	query.limit = MATCHES_COUNTED;
@@ -118,7 +117,6 @@ int vip_find_alias(struct api_call *call, const struct vip_reference *r, char re
 		    (r->tenant[0] == '\0' || strcmp(vip->tenant, r->tenant) == 0))
 			memcpy(ret_name, vip->name, VIP_NAME_BYTES);
 	}
-	api_call_clear(&look);
 	// A caller who may not look up names can still create a VIP by its name.
 	return code == 0 || code == ERR_DENIED ? 0 : error_copy(&call->err, &look.err);
 }
@@ -128,10 +126,10 @@ int vip_find(struct api_call *call, const char *text, uint32_t with, struct foun
 	struct vip_reference r = {};
 	if (vip_reference_parse(text, &r, &call->err) != 0)
 		return api_bad_request(call);
-	const int code = r.name[0] != '\0' ? find_name(call, &r, with)
-	                                   : api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &r.addr, with));
-	if (code != 0)
-		return code;
+	if (r.name[0] != '\0')
+		TRY(find_name(call, &r, with));
+	else
+		TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &r.addr, with)));
 	const struct vip_config *vip = store_lookup_vip(&call->state, &r.addr);
 	if (vip == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s is not configured", text);

@@ -3,6 +3,8 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
+
 static bool read_second_meaning(const char *text, struct qualified_name *ret_name)
 {
 	if (strchr(text, '@') != nullptr || !qualified_name_parse(text, ret_name))
@@ -10,7 +12,8 @@ static bool read_second_meaning(const char *text, struct qualified_name *ret_nam
 	return ret_name->tenant[0] != '\0' && vip_name_is_valid(ret_name->name);
 }
 
-// Follows a vip_find_addr that has not found a name. NULL: no VIP had that name recently.
+// Returns the address of the VIP that had a name until recently, or null if there is none. Call this right after
+// vip_find_addr has failed to find that name.
 static const struct ip_addr *find_former_vip(const struct api_call *call)
 {
 	const struct ip_addr *former = &client_last_page(call->client)->former_vip;
@@ -60,21 +63,20 @@ int vip_lookup(struct api_call *call, const char *text, struct ip_addr *ret_addr
 	return 0;
 }
 
-// Tenants are not stored, so one exists while it has something.
+// Finds out whether a tenant exists. Tenants are not stored, so a tenant exists while it has a quota or an object.
 static int find_tenant(struct client *c, const char *tenant, bool *ret_exists, struct error *err)
 {
 	static const enum object_kind kinds[] = { OBJECT_VIP, OBJECT_DIP, OBJECT_GROUP, OBJECT_NETWORK };
-	struct store state = {};
-	int code = client_query(c, query_name(OBJECT_QUOTA, QUERY_KEY, tenant, 0), &state, err);
-	for (size_t i = 0; code == 0 && client_last_page(c)->n_found == 0 && i < countof(kinds); i++) {
+	SCOPED(store_fini) struct store state = {};
+	TRY(client_query(c, query_name(OBJECT_QUOTA, QUERY_KEY, tenant, 0), &state, err));
+	for (size_t i = 0; client_last_page(c)->n_found == 0 && i < countof(kinds); i++) {
 		struct query query = query_name(kinds[i], QUERY_TENANT, tenant, 0);
 		query.limit = 1;
 		if (kinds[i] != OBJECT_NETWORK || client_has_networks(c))
-			code = client_query_more(c, query, &state, err);
+			TRY(client_query_more(c, query, &state, err));
 	}
-	store_fini(&state);
-	*ret_exists = code == 0 && client_last_page(c)->n_found > 0;
-	return code;
+	*ret_exists = client_last_page(c)->n_found > 0;
+	return 0;
 }
 
 void vip_lookup_note_literal(const struct api_call *call, const char *name, const char *tenant, json_t *notes)
@@ -105,8 +107,7 @@ int vip_lookup_split_new(struct api_call *call, const char *text, struct qualifi
 	call->err = (struct error){};
 	if (code == ERR_CONFLICT || find_former_vip(call) != nullptr)
 		return 0;
-	if (find_tenant(call->client, second.tenant, &exists, &call->err) != 0)
-		return call->err.code;
+	TRY(find_tenant(call->client, second.tenant, &exists, &call->err));
 	if (exists)
 		*ret_name = second;
 	return 0;

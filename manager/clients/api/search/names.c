@@ -3,27 +3,27 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/base/private_addresses.h"
 
-// The address is unspecified if the text is none, or if it names a network that no longer exists.
+// Resolves a text to an address. The address is unspecified if the text is not an address, or names a network that no
+// longer exists.
 static int resolve_address(struct api_call *call, const char *text, struct ip_addr *ret_addr)
 {
 	struct error err = {};
-	char *dip = nullptr;
+	SCOPED_MEMORY char *dip = nullptr;
 	const int code = private_resolve_text(call->client, text, "", &dip, &err);
 	if (code != 0 && code != ERR_INVALID && code != ERR_NOT_FOUND && code != ERR_CONFLICT)
 		return error_copy(&call->err, &err);
 	if (code != 0 || typed_addr_parse(dip != nullptr ? dip : text, ret_addr, &err) != 0)
 		*ret_addr = (struct ip_addr){};
-	memory_free(dip);
 	return 0;
 }
 
-// The last event that may speak of an earlier holder of the address; 0: there is none. The events of one command have
-// the same time.
+// Returns the number of the last event that may concern an earlier holder of the address, or 0 if there is none. The
+// events of one command have the same time.
 static uint64_t find_handover(const struct event_list *events, const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -43,7 +43,7 @@ static uint64_t find_handover(const struct event_list *events, const struct ip_a
 	return seq;
 }
 
-// A shared address passes from VM to VM, so it has no name.
+// Returns the name of the VIP or VM that has the address. A shared address passes from VM to VM, so it has no name.
 static json_t *make_name(const struct store *state, const struct event_list *events, const struct ip_addr *addr)
 {
 	const struct vip_config *vip = store_lookup_vip(state, addr);
@@ -66,22 +66,19 @@ int names_list(struct api_call *call, json_t *args, json_t **ret_result)
 	for (struct list_reader l = { .rest = json_get_text(args, "q") }; list_next(&l);) {
 		if (query.n_addrs == NAMES_MAX)
 			return api_refuse(call, "q: must have at most %d addresses", NAMES_MAX);
-		if (resolve_address(call, l.item, &addrs[query.n_addrs++]) != 0)
-			return call->err.code;
+		TRY(resolve_address(call, l.item, &addrs[query.n_addrs++]));
 	}
 	if (query.n_addrs == 0)
 		return api_refuse(call, "q: must have an address");
-	if (api_query(call, query) != 0)
-		return call->err.code;
+	TRY(api_query(call, query));
 	query.kind = OBJECT_DIP;
 	// The events come last, so they include each handover that the objects reflect.
-	struct event_list events = {};
-	if (api_query_more(call, query) != 0 || client_get_events(call->client, 0, &events, &call->err) != 0)
-		return call->err.code;
+	SCOPED(event_list_fini) struct event_list events = {};
+	TRY(api_query_more(call, query));
+	TRY(client_get_events(call->client, 0, &events, &call->err));
 	json_t *names = json_array();
 	for (uint32_t i = 0; i < query.n_addrs; i++)
 		json_array_append_new(names, make_name(&call->state, &events, &addrs[i]));
-	event_list_fini(&events);
 	*ret_result = json_pack("{s:o}", "names", names);
 	return 0;
 }

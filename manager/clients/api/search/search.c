@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/tenants/tenants.h"
@@ -18,8 +18,8 @@ struct search {
 	struct api_call *call;
 	struct search_words words;
 	uint32_t per_kind;
-	uint32_t n_of_kind; // matches of the kind whose turn it is
-	json_t *exact; // matches by their paths, as is the next
+	uint32_t n_of_kind; // matches of the kind that is being searched
+	json_t *exact; // this and `partial` hold the matches by their paths
 	json_t *partial;
 	bool is_complete;
 };
@@ -60,7 +60,7 @@ static bool is_typed(const struct search *s, const char *name)
 	return strcasecmp(s->words.text, name) == 0;
 }
 
-static void add(struct search *s, struct match m)
+static void add_match(struct search *s, struct match m)
 {
 	char path[3 * NAME_BYTES];
 	text_format(path, sizeof path, "/v1/%s/%s", m.list, m.id);
@@ -83,8 +83,8 @@ static void add_vip(struct search *s, const struct vip_config *vip, const struct
 	ip_addr_format(&vip->vip, addr);
 	json_t *detail = json_sprintf("%s%stenant %s%s", has_name ? addr : "", has_name ? ", " : "", vip->tenant,
 	                              q->by == QUERY_DIP ? ", uses this DIP" : "");
-	add(s, (struct match){ "vip", "vips", addr, has_name ? vip->name : addr, detail,
-	                       q->by == QUERY_KEY || q->by == QUERY_NAMED });
+	add_match(s, (struct match){ "vip", "vips", addr, has_name ? vip->name : addr, detail,
+	                             q->by == QUERY_KEY || q->by == QUERY_NAMED });
 }
 
 static void add_dip(struct search *s, const struct dip_info *dip, const struct query *q)
@@ -93,8 +93,8 @@ static void add_dip(struct search *s, const struct dip_info *dip, const struct q
 	const bool is_vm = q->by != QUERY_KEY && q->by != QUERY_PREFIX && query_text_is_in(s->words.text, dip->vm);
 	ip_addr_format(&dip->dip, addr);
 	json_t *detail = json_sprintf("%s%s on %s", is_vm ? addr : dip->vm, dip->is_stopped ? ", stopped" : "", dip->host);
-	add(s,
-	    (struct match){ is_vm ? "vm" : "dip", "addresses", addr, is_vm ? dip->vm : addr, detail, q->by == QUERY_KEY });
+	add_match(s, (struct match){ is_vm ? "vm" : "dip", "addresses", addr, is_vm ? dip->vm : addr, detail,
+	                             q->by == QUERY_KEY });
 }
 
 static void add_node(struct search *s, const struct node_info *node, const struct query *q)
@@ -102,21 +102,21 @@ static void add_node(struct search *s, const struct node_info *node, const struc
 	const bool is_mux = q->kind == OBJECT_MUX;
 	const bool has_addr =
 		s->words.is_addr && (ip_addr_equal(&node->addr, &s->words.addr) || ip_addr_equal(&node->addr6, &s->words.addr));
-	add(s, (struct match){ is_mux ? "mux" : "host", is_mux ? "muxes" : "hosts", node->name, node->name,
-	                       json_from_addr(&node->addr), has_addr || q->by == QUERY_OUTSIDE });
+	add_match(s, (struct match){ is_mux ? "mux" : "host", is_mux ? "muxes" : "hosts", node->name, node->name,
+	                             json_from_addr(&node->addr), has_addr || q->by == QUERY_OUTSIDE });
 }
 
 static void add_group(struct search *s, const struct security_group *g)
 {
 	char id[2 * NAME_BYTES];
 	text_format(id, sizeof id, "%s/%s", g->tenant, g->name);
-	add(s, (struct match){ "group", "groups", id, g->name, json_sprintf("tenant %s", g->tenant), false });
+	add_match(s, (struct match){ "group", "groups", id, g->name, json_sprintf("tenant %s", g->tenant), false });
 }
 
 // ---- queries ----
 
-// It does nothing after a failure, or when the kind has enough matches.
-static void ask(struct search *s, struct query q)
+// Runs a query, and adds its objects as matches. Does nothing after a failure, or if the kind has enough matches.
+static void add_query_matches(struct search *s, struct query q)
 {
 	struct api_call *call = s->call;
 	q.limit = s->per_kind + 1;
@@ -137,27 +137,28 @@ static void ask(struct search *s, struct query q)
 	}
 }
 
-static void scan(struct search *s, enum object_kind kind)
+static void scan_kind(struct search *s, enum object_kind kind)
 {
 	struct query q = query_all(kind, 0);
 	memcpy(q.filter.text, s->words.text, sizeof q.filter.text);
-	ask(s, q);
+	add_query_matches(s, q);
 }
 
-// A whole address may be the beginning of a longer one.
+// Finds the VIPs or DIPs by address. A whole address is also searched as a prefix, since it may be the beginning of a
+// longer address.
 static void find_addresses(struct search *s, enum object_kind kind)
 {
 	struct query prefix = query_name(kind, QUERY_PREFIX, s->words.text, 0);
 	for (char *c = prefix.name; *c != '\0'; c++)
 		*c = (char)tolower((unsigned char)*c);
 	if (s->words.is_addr)
-		ask(s, query_addr(kind, QUERY_KEY, &s->words.addr, 0));
+		add_query_matches(s, query_addr(kind, QUERY_KEY, &s->words.addr, 0));
 	if (s->words.is_addr && kind == OBJECT_VIP)
-		ask(s, query_addr(kind, QUERY_DIP, &s->words.addr, 0));
+		add_query_matches(s, query_addr(kind, QUERY_DIP, &s->words.addr, 0));
 	if (prefix.name[strspn(prefix.name, "0123456789abcdef.:")] == '\0')
-		ask(s, prefix);
+		add_query_matches(s, prefix);
 	if (!s->words.is_addr || client_has_networks(s->call->client)) // a private address is no key
-		scan(s, kind);
+		scan_kind(s, kind);
 }
 
 static void find_vips(struct search *s)
@@ -166,28 +167,28 @@ static void find_vips(struct search *s)
 	struct vip_reference r;
 	if (vip_reference_parse(s->words.text, &r, &err) == 0 && r.name[0] != '\0') {
 		const struct ip_addr id = vip_name_id(r.tenant, r.name);
-		ask(s, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0));
+		add_query_matches(s, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0));
 	}
 	find_addresses(s, OBJECT_VIP);
 }
 
 static void find_dips(struct search *s)
 {
-	ask(s, query_name(OBJECT_DIP, QUERY_VM, s->words.text, 0));
+	add_query_matches(s, query_name(OBJECT_DIP, QUERY_VM, s->words.text, 0));
 	find_addresses(s, OBJECT_DIP);
 }
 
 static void find_hosts(struct search *s)
 {
-	ask(s, s->words.is_addr ? query_addr(OBJECT_HOST, QUERY_OUTSIDE, &s->words.addr, 0)
-	                        : query_name(OBJECT_HOST, QUERY_KEY, s->words.text, 0));
-	scan(s, OBJECT_HOST);
+	add_query_matches(s, s->words.is_addr ? query_addr(OBJECT_HOST, QUERY_OUTSIDE, &s->words.addr, 0)
+	                                      : query_name(OBJECT_HOST, QUERY_KEY, s->words.text, 0));
+	scan_kind(s, OBJECT_HOST);
 }
 
 static void find_muxes(struct search *s)
 {
-	ask(s, query_name(OBJECT_MUX, QUERY_KEY, s->words.text, 0));
-	scan(s, OBJECT_MUX);
+	add_query_matches(s, query_name(OBJECT_MUX, QUERY_KEY, s->words.text, 0));
+	scan_kind(s, OBJECT_MUX);
 }
 
 static void find_groups(struct search *s)
@@ -198,29 +199,28 @@ static void find_groups(struct search *s)
 	if (slash != nullptr && text_is_name(slash + 1) &&
 	    text_format(tenant, sizeof tenant, "%.*s", (int)(slash - text), text)) {
 		const struct ip_addr id = security_group_id(tenant, slash + 1);
-		ask(s, query_addr(OBJECT_GROUP, QUERY_KEY, &id, 0));
+		add_query_matches(s, query_addr(OBJECT_GROUP, QUERY_KEY, &id, 0));
 	}
 	if (!s->words.is_addr)
-		scan(s, OBJECT_GROUP);
+		scan_kind(s, OBJECT_GROUP);
 }
 
 static void ask_for_tenants(struct search *s, const char *from)
 {
-	json_t *args = json_pack("{s:s, s:s, s:i}", "q", s->words.text, "cursor", from, "limit", (int)s->per_kind + 1);
-	json_t *page = nullptr;
-	const json_t *items =
-		s->call->err.code == 0 && tenants_list(s->call, args, &page) == 0 ? json_object_get(page, "items") : nullptr;
+	json_auto_t *args = json_pack("{s:s, s:s, s:i}", "q", s->words.text, "cursor", from, "limit", (int)s->per_kind + 1);
+	json_auto_t *page = nullptr;
+	if (s->call->err.code != 0 || tenants_list(s->call, args, &page) != 0)
+		return;
+	const json_t *items = json_object_get(page, "items");
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		const char *name = json_get_text(json_array_get(items, i), "tenant");
 		const unsigned n = (unsigned)json_get_number(json_array_get(items, i), "vips");
-		add(s,
-		    (struct match){ "tenant", "tenants", name, name, json_sprintf("%u VIP%s", n, n == 1 ? "" : "s"), false });
+		add_match(s, (struct match){ "tenant", "tenants", name, name, json_sprintf("%u VIP%s", n, n == 1 ? "" : "s"),
+		                             false });
 	}
-	json_decref(page);
-	json_decref(args);
 }
 
-// Those whose names begin with the text come first.
+// Finds the matching tenants. The tenants whose names begin with the text come first.
 static void find_tenants(struct search *s)
 {
 	if (s->words.is_addr)
@@ -230,15 +230,14 @@ static void find_tenants(struct search *s)
 	ask_for_tenants(s, "");
 }
 
-// Text that names no member may still be a part of a member's name.
+// Parses the search text, and replaces a member of a private network with its DIP. Text that names no member is kept,
+// since it may still be a part of a member's name.
 static struct search_words read_words(struct client *client, const char *typed)
 {
 	struct error err = {};
-	char *resolved = nullptr;
+	SCOPED_MEMORY char *resolved = nullptr;
 	const bool is_member = private_resolve_text(client, typed, "", &resolved, &err) == 0 && resolved != nullptr;
-	const struct search_words words = search_words_parse(is_member ? resolved : typed);
-	memory_free(resolved);
-	return words;
+	return search_words_parse(is_member ? resolved : typed);
 }
 
 int search_run(struct api_call *call, json_t *args, json_t **ret_result)
