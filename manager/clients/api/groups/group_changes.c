@@ -1,4 +1,5 @@
 // Changes of one security group.
+#include "common/base/scope.h"
 #include "manager/clients/api/groups/groups.h"
 #include "manager/clients/api/plan/blocked_endpoints.h"
 #include "manager/clients/api/plan/body.h"
@@ -8,14 +9,15 @@
 #include "manager/clients/documents/config_fetch.h"
 #include "manager/clients/documents/group_json.h"
 
-static int review(struct api_call *call, const struct change_list *put, json_t *result)
+SCOPED_PTR_DEFINE(struct security_group *, security_group_destroy)
+
+static int review_group(struct api_call *call, const struct change_list *put, json_t *result)
 {
 	struct lost_protections lost;
 	struct change copy;
 	const struct security_group *group = put->items[0].group;
-	if (api_query(call, query_addr(OBJECT_GROUP, QUERY_KEY, &group->id, 0)) != 0 ||
-	    config_fetch_effects(call->client, put, &call->state, &call->err) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_addr(OBJECT_GROUP, QUERY_KEY, &group->id, 0)));
+	TRY(config_fetch_effects(call->client, put, &call->state, &call->err));
 	const struct security_group *old = store_lookup_group(&call->state, &group->id);
 	call->is_created = old == nullptr;
 	protections_compare_groups(old, group, &lost);
@@ -27,13 +29,12 @@ static int review(struct api_call *call, const struct change_list *put, json_t *
 	return 0;
 }
 
-// Without a group it deletes.
-static int submit(struct api_call *call, const json_t *args, struct security_group *group, const char *what,
-                  json_t **ret_result)
+// Stores the group that the path names, or deletes it if `group` is null.
+static int submit_group(struct api_call *call, const json_t *args, struct security_group *group, const char *what,
+                        json_t **ret_result)
 {
 	struct group_path path;
-	if (groups_read_path(call, args, &path) != 0)
-		return call->err.code;
+	TRY(groups_read_path(call, args, &path));
 	struct change change = { .key = object_key_of_addr(OBJECT_GROUP, &path.id),
 		                     .is_delete = group == nullptr,
 		                     .group = group };
@@ -41,8 +42,9 @@ static int submit(struct api_call *call, const json_t *args, struct security_gro
 	struct submission s = { .changes = { 1, 1, &change },
 		                    .terms.expects = { json_given(args, "if_version") != nullptr, 1, &expect } };
 	*ret_result = json_pack("{s:s, s:n, s:n}", "group", path.text, "result", "version");
-	if ((group != nullptr && review(call, &s.changes, *ret_result) != 0) || api_submit(call, args, &s) != 0)
-		return call->err.code;
+	if (group != nullptr)
+		TRY(review_group(call, &s.changes, *ret_result));
+	TRY(api_submit(call, args, &s));
 	submission_result(&s, what, *ret_result);
 	if (group != nullptr) {
 		const bool existed = !call->is_created;
@@ -58,27 +60,25 @@ static int submit(struct api_call *call, const json_t *args, struct security_gro
 
 int groups_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct security_group *group = nullptr;
-	json_t *document = json_copy(json_object_get(args, "document"));
-	if (body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err) == 0 &&
-	    body_follow_path(document, "group", json_get_text(args, "name"), &call->err) == 0 &&
-	    group_json_read(document, "", &group, &call->err) == 0 && submit(call, args, group, "applied", ret_result) == 0)
-		body_warn(&security_group_record, document, *ret_result);
-	security_group_destroy(group);
-	json_decref(document);
-	return call->err.code;
+	SCOPED_PTR(security_group_destroy) struct security_group *group = nullptr;
+	json_auto_t *document = json_copy(json_object_get(args, "document"));
+	TRY(body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err));
+	TRY(body_follow_path(document, "group", json_get_text(args, "name"), &call->err));
+	TRY(group_json_read(document, "", &group, &call->err));
+	TRY(submit_group(call, args, group, "applied", ret_result));
+	body_warn(&security_group_record, document, *ret_result);
+	return 0;
 }
 
 int groups_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return submit(call, args, nullptr, "deleted", ret_result);
+	return submit_group(call, args, nullptr, "deleted", ret_result);
 }
 
 static int locate_group(struct api_call *call, const json_t *args, struct document_place *ret_place)
 {
 	struct group_path path;
-	if (groups_read_path(call, args, &path) != 0)
-		return call->err.code;
+	TRY(groups_read_path(call, args, &path));
 	ret_place->key = object_key_of_addr(OBJECT_GROUP, &path.id);
 	text_copy(ret_place->name, sizeof ret_place->name, path.text);
 	return 0;

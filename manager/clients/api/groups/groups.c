@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/core/queries/query_filter.h"
@@ -58,38 +59,37 @@ static void add_up(struct group_view *views, const struct store *state, const st
 	}
 }
 
-// Of the groups in call->state. `is_all`: these are all groups that the caller sees.
+// Fetches the members of the groups in call->state. `is_all` says that these are all groups that the caller sees.
 static int fetch_members(struct api_call *call, bool is_all)
 {
 	const uint32_t n = call->state.groups.n;
 	if (is_all && n > SINGLE_QUERIES_MAX)
 		return api_query_more(call, query_all(OBJECT_DIP, WITH_POLICY));
-	json_t *asked = json_object();
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < n; i++) {
+	json_auto_t *asked = json_object();
+	for (uint32_t i = 0; i < n; i++) {
 		const struct security_group *g = store_group(&call->state, i);
 		if (n <= SINGLE_QUERIES_MAX)
-			code = api_query_more(call, query_addr(OBJECT_DIP, QUERY_GROUP, &g->id, WITH_POLICY));
+			TRY(api_query_more(call, query_addr(OBJECT_DIP, QUERY_GROUP, &g->id, WITH_POLICY)));
 		else if (json_object_get(asked, g->tenant) == nullptr)
-			code = api_query_more(call, query_name(OBJECT_DIP, QUERY_TENANT, g->tenant, WITH_POLICY));
+			TRY(api_query_more(call, query_name(OBJECT_DIP, QUERY_TENANT, g->tenant, WITH_POLICY)));
 		json_object_set_new(asked, g->tenant, json_true());
 	}
-	json_decref(asked);
-	return code;
+	return 0;
 }
 
-// One for each group of call->state, by id; for memory_free. NULL: see call->err.
-static struct group_view *get_views(struct api_call *call, bool is_brief, bool is_all)
+// Makes a view of each group in call->state, ordered by id. The caller frees the views with memory_free.
+static int get_views(struct api_call *call, bool is_brief, bool is_all, struct group_view **ret_views)
 {
-	if (!is_brief && (fetch_members(call, is_all) != 0 ||
-	                  client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err) != 0))
-		return nullptr;
+	if (!is_brief) {
+		TRY(fetch_members(call, is_all));
+		TRY(client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err));
+	}
 	struct group_view *views = memory_array(call->state.groups.n, sizeof *views);
-	if (views != nullptr)
-		add_up(views, &call->state, &call->nodes);
-	else
-		error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	return views;
+	if (views == nullptr)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	add_up(views, &call->state, &call->nodes);
+	*ret_views = views;
+	return 0;
 }
 
 static int compare_names(const void *a, const void *b)
@@ -114,11 +114,9 @@ int groups_list(struct api_call *call, json_t *args, json_t **ret_result)
 	struct query query =
 		tenant != nullptr ? query_name(OBJECT_GROUP, QUERY_TENANT, tenant, 0) : query_all(OBJECT_GROUP, 0);
 	query_filter_set_text(query.filter.text, sizeof query.filter.text, json_get_text(args, "q"));
-	if (page_query(call, args, query, next) != 0)
-		return call->err.code;
-	struct group_view *views = get_views(call, is_brief, tenant == nullptr && json_given(args, "limit") == nullptr);
-	if (views == nullptr)
-		return call->err.code;
+	TRY(page_query(call, args, query, next));
+	SCOPED_MEMORY struct group_view *views = nullptr;
+	TRY(get_views(call, is_brief, tenant == nullptr && json_given(args, "limit") == nullptr, &views));
 	qsort(views, call->state.groups.n, sizeof *views, compare_names);
 	json_t *items = json_array();
 	for (const struct group_view *v = views; v < views + call->state.groups.n; v++) {
@@ -128,7 +126,6 @@ int groups_list(struct api_call *call, json_t *args, json_t **ret_result)
 			json_object_update_new(item, make_status(v, json_integer(v->n_members)));
 		json_array_append_new(items, item);
 	}
-	memory_free(views);
 	*ret_result = page_make(items, next);
 	return 0;
 }
@@ -149,20 +146,19 @@ static json_t *list_members(const struct store *state, const struct ip_addr *id)
 int groups_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct group_path path;
-	if (groups_read_path(call, args, &path) != 0 ||
-	    api_query(call, query_addr(OBJECT_GROUP, QUERY_KEY, &path.id, 0)) != 0)
-		return call->err.code;
+	TRY(groups_read_path(call, args, &path));
+	TRY(api_query(call, query_addr(OBJECT_GROUP, QUERY_KEY, &path.id, 0)));
 	const struct security_group *group = store_lookup_group(&call->state, &path.id);
 	if (group == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "group: %s does not exist; see `anantactl group list`", path.text);
 	call->etag = client_last_page(call->client)->found_version;
 	call->has_etag = true;
 	*ret_result = group_json_make(group);
-	struct group_view *views = json_get_flag(args, "brief") ? nullptr : get_views(call, false, false);
-	if (views != nullptr)
-		json_object_set_new(
-			*ret_result, "status",
-			make_status(find_view(views, &call->state, &path.id), list_members(&call->state, &path.id)));
-	memory_free(views);
-	return call->err.code;
+	if (json_get_flag(args, "brief"))
+		return 0;
+	SCOPED_MEMORY struct group_view *views = nullptr;
+	TRY(get_views(call, false, false, &views));
+	json_object_set_new(*ret_result, "status",
+	                    make_status(find_view(views, &call->state, &path.id), list_members(&call->state, &path.id)));
+	return 0;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/networks/network_map.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/base/page.h"
@@ -15,6 +16,8 @@
 #include "manager/clients/documents/network_json.h"
 
 #define SINGLE_QUERIES_MAX 16 // an unpaged list of more networks fetches all DIPs at once
+
+SCOPED_PTR_DEFINE(struct network *, network_destroy)
 
 static int locate_network(struct api_call *call, const json_t *args, struct document_place *ret_place)
 {
@@ -29,16 +32,15 @@ static int locate_network(struct api_call *call, const json_t *args, struct docu
 	return 0;
 }
 
-// Replaces call->state. *ret_network is NULL if the network does not exist; call->etag is its version then, too.
+// Replaces call->state with the network that the path names, and sets call->etag to its version. If the network does
+// not exist, *ret_network is null and call->etag is 0.
 static int fetch_network(struct api_call *call, const json_t *args, struct ip_addr *ret_id,
                          const struct network **ret_network)
 {
 	struct document_place place;
-	if (locate_network(call, args, &place) != 0)
-		return call->err.code;
+	TRY(locate_network(call, args, &place));
 	*ret_id = place.key.addr;
-	if (api_query(call, query_addr(OBJECT_NETWORK, QUERY_KEY, ret_id, 0)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_addr(OBJECT_NETWORK, QUERY_KEY, ret_id, 0)));
 	*ret_network = store_lookup_network(&call->state, ret_id);
 	call->etag = *ret_network != nullptr ? client_last_page(call->client)->found_version : 0;
 	return 0;
@@ -50,12 +52,11 @@ static int fetch_members(struct api_call *call, bool is_all)
 {
 	if (is_all && call->state.networks.n > SINGLE_QUERIES_MAX)
 		return api_query_more(call, query_all(OBJECT_DIP, 0));
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < call->state.networks.n; i++) {
+	for (uint32_t i = 0; i < call->state.networks.n; i++) {
 		const struct network *n = store_at(&call->state.networks, i);
-		code = api_query_more(call, query_addr(OBJECT_DIP, QUERY_NETWORK, &n->id, 0));
+		TRY(api_query_more(call, query_addr(OBJECT_DIP, QUERY_NETWORK, &n->id, 0)));
 	}
-	return code;
+	return 0;
 }
 
 struct network_row {
@@ -71,15 +72,14 @@ static int compare_names(const void *a, const void *b)
 	return order != 0 ? order : strcmp(x->name, y->name);
 }
 
-// One row for each network of the store, by name; for memory_free. NULL: out of memory.
+// Returns a row for each network of the store, sorted by name, or null if out of memory. The caller frees the rows with
+// memory_free.
 static struct network_row *make_rows(const struct store *state)
 {
-	struct network_map map = {};
-	struct network_row *rows = memory_array(state->networks.n, sizeof *rows);
-	if (rows == nullptr || network_map_fill(&map, &state->networks) != 0) {
-		memory_free(rows);
+	SCOPED(network_map_fini) struct network_map map = {};
+	SCOPED_MEMORY struct network_row *rows = memory_array(state->networks.n, sizeof *rows);
+	if (rows == nullptr || network_map_fill(&map, &state->networks) != 0)
 		return nullptr;
-	}
 	for (uint32_t i = 0; i < state->networks.n; i++)
 		rows[i].network = store_at(&state->networks, i);
 	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
@@ -89,9 +89,8 @@ static struct network_row *make_rows(const struct store *state)
 		const struct object_key key = object_key_of(OBJECT_NETWORK, n);
 		rows[store_seek(&state->networks, &key)].n_addresses++;
 	}
-	network_map_fini(&map);
 	qsort(rows, state->networks.n, sizeof *rows, compare_names);
-	return rows;
+	return TAKE(rows);
 }
 
 int networks_list(struct api_call *call, json_t *args, json_t **ret_result)
@@ -101,12 +100,10 @@ int networks_list(struct api_call *call, json_t *args, json_t **ret_result)
 	const bool is_brief = json_get_flag(args, "brief");
 	const struct query query =
 		tenant != nullptr ? query_name(OBJECT_NETWORK, QUERY_TENANT, tenant, 0) : query_all(OBJECT_NETWORK, 0);
-	int code = page_query(call, args, query, next);
-	if (code == 0 && !is_brief)
-		code = fetch_members(call, tenant == nullptr && json_given(args, "limit") == nullptr);
-	if (code != 0)
-		return code;
-	struct network_row *rows = make_rows(&call->state);
+	TRY(page_query(call, args, query, next));
+	if (!is_brief)
+		TRY(fetch_members(call, tenant == nullptr && json_given(args, "limit") == nullptr));
+	SCOPED_MEMORY struct network_row *rows = make_rows(&call->state);
 	if (rows == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	json_t *items = json_array();
@@ -116,7 +113,6 @@ int networks_list(struct api_call *call, json_t *args, json_t **ret_result)
 			json_object_set_new(item, "status", json_pack("{s:i}", "addresses", (int)row->n_addresses));
 		json_array_append_new(items, item);
 	}
-	memory_free(rows);
 	*ret_result = page_make(items, next);
 	return 0;
 }
@@ -164,16 +160,15 @@ int networks_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct ip_addr id;
 	const struct network *n = nullptr;
-	if (fetch_network(call, args, &id, &n) != 0)
-		return call->err.code;
+	TRY(fetch_network(call, args, &id, &n));
 	if (n == nullptr)
 		return network_json_refuse_unknown(args, &call->err);
 	call->has_etag = true;
 	*ret_result = network_json_make(n);
 	if (json_get_flag(args, "brief"))
 		return 0;
-	if (fetch_members(call, false) != 0 || api_query_more(call, query_addr(OBJECT_VIP, QUERY_NETWORK, &id, 0)) != 0)
-		return call->err.code;
+	TRY(fetch_members(call, false));
+	TRY(api_query_more(call, query_addr(OBJECT_VIP, QUERY_NETWORK, &id, 0)));
 	json_object_set_new(*ret_result, "status",
 	                    json_pack("{s:I, s:o, s:o, s:o*}", "version", (json_int_t)call->etag, "members",
 	                              list_members(&call->state, n), "vips", list_vips(&call->state, n), "blocks",
@@ -183,13 +178,12 @@ int networks_show(struct api_call *call, json_t *args, json_t **ret_result)
 
 // ---- changing ----
 
-// Without a network it deletes.
-static int submit(struct api_call *call, const json_t *args, struct network *n, json_t **ret_result)
+// Stores the network that the path names, or deletes it if `n` is null.
+static int submit_network(struct api_call *call, const json_t *args, struct network *n, json_t **ret_result)
 {
 	struct vip_expect expect = { .version = json_get_number(args, "if_version") };
 	const struct network *old = nullptr;
-	if (fetch_network(call, args, &expect.vip, &old) != 0)
-		return call->err.code;
+	TRY(fetch_network(call, args, &expect.vip, &old));
 	if (n == nullptr && old == nullptr)
 		return network_json_refuse_unknown(args, &call->err);
 	struct change change = { .key = object_key_of_addr(OBJECT_NETWORK, &expect.vip),
@@ -204,10 +198,10 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 		s.terms.expects.n = 0;
 		code = api_submit(call, args, &s);
 	}
-	if (code == 0 && s.is_unchanged && s.version != call->state.version) // the ETag may be outdated
-		code = fetch_network(call, args, &expect.vip, &old);
 	if (code != 0)
 		return code;
+	if (s.is_unchanged && s.version != call->state.version) // the ETag may be outdated
+		TRY(fetch_network(call, args, &expect.vip, &old));
 	const bool is_changed = !s.is_unchanged && !s.terms.is_dry_run;
 	call->is_created = is_new;
 	call->etag = is_changed ? s.version : call->etag;
@@ -216,29 +210,28 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 	                                json_pack("{s:s, s:s, s:o}", "network", json_get_text(args, "network"), "tenant",
 	                                          json_get_text(args, "tenant"), "warnings",
 	                                          network_warnings_make(call->client, &call->state.settings, n)));
+	if (!s.terms.is_dry_run)
+		return 0;
 	json_t *plan = nullptr;
 	s.changes.n = !s.is_unchanged;
-	if (s.terms.is_dry_run && dry_run_plan(call, &s, s.is_unchanged, true, &plan) == 0)
-		json_object_set_new(*ret_result, "plan", plan);
-	return call->err.code;
+	TRY(dry_run_plan(call, &s, s.is_unchanged, true, &plan));
+	json_object_set_new(*ret_result, "plan", plan);
+	return 0;
 }
 
 int networks_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct network *n = nullptr;
-	json_t *document = json_copy(json_object_get(args, "document"));
-	if (body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err) == 0 &&
-	    body_follow_path(document, "network", json_get_text(args, "network"), &call->err) == 0 &&
-	    network_json_read(document, "", &n, &call->err) == 0)
-		(void)submit(call, args, n, ret_result);
-	network_destroy(n);
-	json_decref(document);
-	return call->err.code;
+	SCOPED_PTR(network_destroy) struct network *n = nullptr;
+	json_auto_t *document = json_copy(json_object_get(args, "document"));
+	TRY(body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err));
+	TRY(body_follow_path(document, "network", json_get_text(args, "network"), &call->err));
+	TRY(network_json_read(document, "", &n, &call->err));
+	return submit_network(call, args, n, ret_result);
 }
 
 int networks_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return submit(call, args, nullptr, ret_result);
+	return submit_network(call, args, nullptr, ret_result);
 }
 
 static json_t *make_network(struct api_call *call, const void *network)

@@ -1,6 +1,7 @@
 // Drains and evacuates hosts. The managers turn that into drains of the DIPs (manager/core/state/cluster_state_hosts.c).
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/stored_causes.h"
 #include "common/model/value_text.h"
@@ -9,7 +10,8 @@
 #include "manager/clients/api/nodes/nodes.h"
 #include "manager/core/state/drains.h"
 
-// Replaces call->state by the host and the DIPs in which it has a part. NULL after a failure.
+// Replaces call->state with the host and the DIPs that it runs or forwards for. Returns the host, or null with the
+// reason in call->err.
 static const struct node_info *fetch_host(struct api_call *call, const json_t *args)
 {
 	const char *name = json_get_text(args, "name");
@@ -37,7 +39,7 @@ static int fetch_vips(struct api_call *call, const char *host, uint32_t with, st
 
 // ---- what is left ----
 
-// A VIP that still sends the DIP new connections; NULL: none.
+// Returns a VIP that still sends new connections to the DIP, or null if there is none.
 static const struct vip_config *find_sender(const struct store *state, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < state->vips.n; i++) {
@@ -66,7 +68,7 @@ static void add_name(json_t *names, const char *name)
 	json_array_append_new(names, json_string(name));
 }
 
-// The shape HostLeft. `warnings` may be NULL.
+// Adds the fields of the shape HostLeft, which list the load that remains on the host. `warnings` may be null.
 static void put_left(json_t *result, const struct store *state, const char *host, json_t *warnings)
 {
 	json_object_update_new(result, json_pack("{s:[], s:[], s:[], s:[]}", "draining", "serving", "vms", "forwards_for"));
@@ -103,7 +105,8 @@ static bool can_be_drained(const struct store *state, const struct ip_addr *dip)
 	return has_endpoint;
 }
 
-// It also drains the DIPs in call->state, in the order and by the rule of the managers.
+// Adds the plan of a dry run to the result. Also drains the DIPs in call->state, in the same order and by the same rule
+// as the managers.
 static int add_plan(struct api_call *call, const char *host, const struct addr_list *dips, json_t *result)
 {
 	struct store *state = &call->state;
@@ -142,15 +145,16 @@ static int set_drain(struct api_call *call, const json_t *args, const struct nod
 static int submit_more(struct api_call *call, const json_t *args, struct change change, struct submission *all)
 {
 	struct submission s = { .changes = { 1, 1, &change } };
-	const int code = api_submit(call, args, &s);
-	if (code == 0 && !s.is_unchanged) {
+	TRY(api_submit(call, args, &s));
+	if (!s.is_unchanged) {
 		all->version = s.version;
 		all->is_unchanged = false;
 	}
-	return code;
+	return 0;
 }
 
-// A DIP of no endpoint has nothing to drain, and the last one of an endpoint keeps its connections until it moves.
+// Drains each DIP of the host. A DIP that serves no endpoint has nothing to drain, and the last DIP of an endpoint
+// keeps its connections until it moves.
 static int evacuate_dips(struct api_call *call, const json_t *args, const char *host, struct submission *s,
                          json_t *warnings)
 {
@@ -191,8 +195,7 @@ static int try_drain(struct api_call *call, json_t *args, json_t **ret_result)
 	struct submission s;
 	if (host == nullptr)
 		return call->err.code;
-	if (set_drain(call, args, host, evacuates && host->drain != HOST_DRAINED ? HOST_EVACUATED : HOST_DRAINED, &s) != 0)
-		return call->err.code;
+	TRY(set_drain(call, args, host, evacuates && host->drain != HOST_DRAINED ? HOST_EVACUATED : HOST_DRAINED, &s));
 	const struct object_key key = object_key_of(OBJECT_HOST, host);
 	json_t *warnings = json_array();
 	int code = evacuates ? evacuate_dips(call, args, host->name, &s, warnings) : 0;
@@ -208,19 +211,20 @@ int nodes_drain_host(struct api_call *call, json_t *args, json_t **ret_result)
 	return edit_run(call, args, try_drain, ret_result);
 }
 
-// A stored evacuation may consist of nothing but the drains of the DIPs, with the host still in service.
+// Puts the host back in service. A stored evacuation may consist of nothing but the drains of the DIPs, with the host
+// still in service, so those drains are deleted too.
 static int try_undrain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct node_info *host = fetch_host(call, args);
 	struct submission s;
-	if (host == nullptr || set_drain(call, args, host, HOST_IN_SERVICE, &s) != 0)
+	if (host == nullptr)
 		return call->err.code;
+	TRY(set_drain(call, args, host, HOST_IN_SERVICE, &s));
 	for (uint32_t i = 0; host->drain == HOST_IN_SERVICE && i < call->state.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&call->state, i);
 		const struct store_mark *drain = store_lookup_evacuation(&call->state, &dip->dip);
-		if (drain != nullptr && strcmp(dip->host, host->name) == 0 &&
-		    submit_more(call, args, (struct change){ .key = drain->key, .is_delete = true }, &s) != 0)
-			return call->err.code;
+		if (drain != nullptr && strcmp(dip->host, host->name) == 0)
+			TRY(submit_more(call, args, (struct change){ .key = drain->key, .is_delete = true }, &s));
 	}
 	const struct object_key key = object_key_of(OBJECT_HOST, host);
 	*ret_result = node_make_change(&s, "undrained", &key);
@@ -262,16 +266,13 @@ static json_t *make_progress(const struct drain_facts *facts, const struct node_
 
 int nodes_show_host_drain(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct addr_list dips = {};
+	SCOPED(addr_list_fini) struct addr_list dips = {};
 	struct drain_facts facts;
 	const struct node_info *host = fetch_host(call, args);
 	if (host == nullptr)
 		return call->err.code;
-	int code = fetch_vips(call, host->name, 0, &dips);
-	if (code == 0)
-		code = drain_ask(call, args, host->name, &facts);
-	if (code == 0)
-		*ret_result = make_progress(&facts, host, &dips);
-	addr_list_fini(&dips);
-	return code;
+	TRY(fetch_vips(call, host->name, 0, &dips));
+	TRY(drain_ask(call, args, host->name, &facts));
+	*ret_result = make_progress(&facts, host, &dips);
+	return 0;
 }

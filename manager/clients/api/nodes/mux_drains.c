@@ -19,21 +19,19 @@ static bool is_drained_for_node(const struct api_call *call, const char *name)
 	return drain != nullptr && cause_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
 }
 
-static int submit(struct api_call *call, const json_t *args, bool is_delete, json_t **ret_result)
+static int submit_mux_drain(struct api_call *call, const json_t *args, bool is_delete, json_t **ret_result)
 {
 	struct object_key key;
-	if (node_read_key(call, args, OBJECT_MUX, &key) != 0)
-		return call->err.code;
-	if (!is_delete && api_query(call, query_name(OBJECT_MUX, QUERY_KEY, key.name, 0)) != 0)
-		return call->err.code;
+	TRY(node_read_key(call, args, OBJECT_MUX, &key));
+	if (!is_delete)
+		TRY(api_query(call, query_name(OBJECT_MUX, QUERY_KEY, key.name, 0)));
 	struct change change = { .key = object_key_of_name(OBJECT_MUX_DRAIN, key.name), .is_delete = is_delete };
 	struct submission s = { .changes = { 1, 1, &change } };
 	// A mark keeps its cause, and the chart's site would end a drain that it takes for its own.
 	struct change replacement[] = { { .key = change.key, .is_delete = true }, change };
 	if (!is_delete && is_drained_for_node(call, key.name))
 		s.changes = (struct change_list){ 2, 2, replacement };
-	if (api_submit(call, args, &s) != 0)
-		return call->err.code;
+	TRY(api_submit(call, args, &s));
 	*ret_result = node_make_change(&s, is_delete ? "undrained" : "draining", &key);
 	return 0;
 }
@@ -78,8 +76,8 @@ static bool is_same_subnet(const struct optional_prefix *a, const struct optiona
 	       (!a->is_set || (a->prefix.bits == b->prefix.bits && ip_prefix_contains(&a->prefix, &b->prefix.addr)));
 }
 
-// Can `other` announce whatever `mux` can?
-static bool replaces(const struct announce_status *other, const struct announce_status *mux)
+// Returns true if `other` can announce every VIP that `mux` can.
+static bool can_replace(const struct announce_status *other, const struct announce_status *mux)
 {
 	if (other->n_unannounced + other->n_impaired > 0)
 		return false;
@@ -91,26 +89,24 @@ static bool replaces(const struct announce_status *other, const struct announce_
 
 static int add_stranded_vips(struct api_call *call, const struct node_status *mux, json_t *result)
 {
-	int code = api_query_more(call, query_all(OBJECT_VIP, 0));
-	if (code == 0)
-		code = api_query_more(call, query_all(OBJECT_POOL, 0));
-	for (uint32_t i = 0; code == 0 && i < call->state.vips.n; i++) {
+	TRY(api_query_more(call, query_all(OBJECT_VIP, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_POOL, 0)));
+	for (uint32_t i = 0; i < call->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&call->state, i);
 		if (!vip->vm.is_direct && mux_verdict_has_means(mux_verdict_of(mux, &call->state, vip)) &&
 		    !has_successor(call, mux->name, vip))
 			drain_plan_add(result, &vip->vip, nullptr,
 			               json_sprintf("no other mux in service can announce VIP %s", IP_ADDR_TEXT(&vip->vip)));
 	}
-	return code;
+	return 0;
 }
 
-// The VIPs are fetched only if no single mux can take the place of this one.
+// Adds the plan of a drain to the result. The VIPs are fetched only if no single mux can replace the drained mux.
 static int add_plan(struct api_call *call, const char *name, json_t *result)
 {
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF };
-	if (api_query(call, query_all(OBJECT_MUX, 0)) != 0 ||
-	    client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_all(OBJECT_MUX, 0)));
+	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
 	const struct node_status *mux = node_list_lookup(&call->nodes, ROLE_MUX, name);
 	bool is_needed = mux != nullptr && !node_is_unreachable(mux);
 	json_t *left = json_array();
@@ -119,7 +115,7 @@ static int add_plan(struct api_call *call, const char *name, json_t *result)
 		if (!is_other_undrained(call, other, name) || node_state_parse(other->state) != NODE_ANNOUNCING)
 			continue;
 		json_array_append_new(left, json_string(other->name));
-		is_needed = is_needed && !replaces(&other->announce, &mux->announce);
+		is_needed = is_needed && !can_replace(&other->announce, &mux->announce);
 	}
 	if (json_array_size(left) == 0)
 		json_object_set_new(result, "warnings", json_pack("[s]", "no other mux is announcing"));
@@ -160,7 +156,7 @@ static void warn_of_stranded_vips(struct api_call *call, const char *name, json_
 
 int nodes_drain_mux(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	TRY(submit(call, args, false, ret_result));
+	TRY(submit_mux_drain(call, args, false, ret_result));
 	if (json_get_flag(args, "dry_run"))
 		return add_plan(call, json_get_text(args, "name"), *ret_result);
 	warn_of_stranded_vips(call, json_get_text(args, "name"), *ret_result);
@@ -169,10 +165,10 @@ int nodes_drain_mux(struct api_call *call, json_t *args, json_t **ret_result)
 
 int nodes_undrain_mux(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return submit(call, args, true, ret_result);
+	return submit_mux_drain(call, args, true, ret_result);
 }
 
-// What came from the network and was not the node's own.
+// Returns the number of packets that the mux has received, without those for the node itself.
 static json_t *make_vip_packets(const struct node_status *mux)
 {
 	const uint64_t all = node_sum_counter(mux, "rx_packets");
@@ -184,11 +180,9 @@ int nodes_show_mux_drain(struct api_call *call, json_t *args, json_t **ret_resul
 {
 	struct object_key key;
 	struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_NONZERO, .vip_page = 1 };
-	if (node_fetch(call, args, OBJECT_MUX, &key) != 0)
-		return call->err.code;
+	TRY(node_fetch(call, args, OBJECT_MUX, &key));
 	memcpy(which.name, key.name, sizeof which.name);
-	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
-		return call->err.code;
+	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
 	if (call->nodes.n == 0 || store_lookup(&call->state, &key) == nullptr)
 		return node_refuse_unknown(call, &key);
 	const struct node_status *mux = call->nodes.items;

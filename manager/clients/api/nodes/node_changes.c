@@ -1,6 +1,7 @@
 // Sets the addresses and rights of muxes and hosts, and removes them.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/covered.h"
 #include "common/model/typed_addr.h"
 #include "common/model/value_text.h"
@@ -113,8 +114,7 @@ static int remove_vm_prefix(struct node_info *host, struct grant *g, const struc
 // Refuses the removal of a prefix while a member is reached at one of its addresses.
 static int check_no_locator(struct api_call *call, const char *host, const struct ip_prefix *prefix)
 {
-	if (api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, host, 0)) != 0)
-		return call->err.code;
+	TRY(api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, host, 0)));
 	for (uint32_t i = 0; i < call->state.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&call->state, i);
 		const struct ip_addr locator = dip_info_locator_on(dip, host);
@@ -136,10 +136,9 @@ static int try_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_r
 		return api_refuse(call, "the request needs either add or remove");
 	if (typed_prefix_parse(json_get_text(args, field), &prefix, &why) != 0)
 		return api_refuse(call, "%s: %s", field, why.text);
-	if (node_fetch(call, args, OBJECT_HOST, &key) != 0)
-		return call->err.code;
-	if (!adds && check_no_locator(call, key.name, &prefix) != 0)
-		return call->err.code;
+	TRY(node_fetch(call, args, OBJECT_HOST, &key));
+	if (!adds)
+		TRY(check_no_locator(call, key.name, &prefix));
 	const struct node_info *host = store_lookup(&call->state, &key);
 	if (host == nullptr)
 		return node_refuse_unknown(call, &key);
@@ -192,47 +191,47 @@ static json_t *make_lists(const struct node_info *node, const struct grant *gran
 	return lists;
 }
 
+static void change_pair_fini(struct change (*pair)[2])
+{
+	change_fini(&(*pair)[0]);
+	change_fini(&(*pair)[1]);
+}
+
 static int try_set(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
 {
 	const bool has_node = has_any(args, "addresses", "outside", "outside_ports");
 	const bool has_grant = has_any(args, "prefixes", "tenants", "max_dips");
 	struct object_key key;
-	struct change changes[2];
+	SCOPED(change_pair_fini) struct change changes[2] = {};
 	struct submission s = { .changes = { 0, 2, changes } };
 	if (!has_node && !has_grant)
 		return api_refuse(call, "the request needs prefixes, tenants, max_dips, addresses or outside");
-	int code = node_fetch(call, args, kind, &key);
-	if (code == 0 && has_node)
-		code = read_node(call, args, &key, &changes[s.changes.n++]);
+	TRY(node_fetch(call, args, kind, &key));
+	if (has_node)
+		TRY(read_node(call, args, &key, &changes[s.changes.n++]));
 	const struct grant *old_grant = nullptr;
-	if (code == 0 && has_grant) {
+	if (has_grant) {
 		const struct identity who = object_tag_identity(&key);
 		old_grant = store_lookup_grant(&call->state, &who);
-		code = grant_edit_read(call, args, &who, old_grant, &changes[s.changes.n++]);
+		TRY(grant_edit_read(call, args, &who, old_grant, &changes[s.changes.n++]));
 	}
-	if (code == 0)
-		code = edit_submit(call, args, key, &s);
-	if (code == 0) {
-		*ret_result = node_make_change(&s, "set", &key);
-		if (has_grant && !store_enforces_ownership(&call->state))
-			json_object_set_new(*ret_result, "warnings", json_pack("[s]", NODES_OWNERSHIP_IS_OPEN));
-		body_warn_of_losses(
-			kind == OBJECT_MUX ? "the mux" : "the host",
-			make_lists(has_node ? store_lookup(&call->state, &key) : nullptr, old_grant),
-			make_lists(has_node ? &changes[0].node : nullptr, has_grant ? changes[has_node].grant : nullptr),
-			*ret_result);
-	}
-	while (s.changes.n > 0)
-		change_fini(&changes[--s.changes.n]);
-	return code;
+	TRY(edit_submit(call, args, key, &s));
+	*ret_result = node_make_change(&s, "set", &key);
+	if (has_grant && !store_enforces_ownership(&call->state))
+		json_object_set_new(*ret_result, "warnings", json_pack("[s]", NODES_OWNERSHIP_IS_OPEN));
+	body_warn_of_losses(
+		kind == OBJECT_MUX ? "the mux" : "the host",
+		make_lists(has_node ? store_lookup(&call->state, &key) : nullptr, old_grant),
+		make_lists(has_node ? &changes[0].node : nullptr, has_grant ? changes[has_node].grant : nullptr), *ret_result);
+	return 0;
 }
 
 static int try_remove(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
 {
 	struct change delete = { .is_delete = true };
 	struct submission s = { .changes = { 1, 1, &delete } };
-	if (node_fetch(call, args, kind, &delete.key) != 0 || edit_submit(call, args, delete.key, &s) != 0)
-		return call->err.code;
+	TRY(node_fetch(call, args, kind, &delete.key));
+	TRY(edit_submit(call, args, delete.key, &s));
 	*ret_result = node_make_change(&s, "removed", &delete.key);
 	return 0;
 }

@@ -150,11 +150,12 @@ static void put_mux_facts(json_t *document, const struct store *state, const str
 	segment_view_put_mux(document, node);
 }
 
-// An agent reports these counters if it has several workers. Those of the workers come first, in order.
+// Adds the workers of an agent, which reports their counters only if it has several. The counters of the workers come
+// in order, and before those that assign interfaces to them.
 static void put_workers(json_t *document, const struct node_status *host)
 {
 	static const char prefix[] = "worker_";
-	json_t *workers = json_array();
+	json_auto_t *workers = json_array();
 	for (uint32_t i = 0; i < host->n_counters; i++) {
 		const struct counter *c = &host->counters[i];
 		const size_t n = json_array_size(workers);
@@ -169,7 +170,6 @@ static void put_workers(json_t *document, const struct node_status *host)
 	}
 	if (json_array_size(workers) > 0)
 		json_object_set(document, "workers", workers);
-	json_decref(workers);
 }
 
 static void put_host_facts(json_t *document, const struct store *state, const struct node_status *node)

@@ -1,6 +1,7 @@
 // Lists and shows muxes and hosts.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/rpc/status_report.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/nodes/node_json.h"
@@ -35,15 +36,14 @@ int node_read_key(struct api_call *call, const json_t *args, enum object_kind ki
 
 int node_fetch(struct api_call *call, const json_t *args, enum object_kind kind, struct object_key *ret_key)
 {
-	if (node_read_key(call, args, kind, ret_key) != 0)
-		return call->err.code;
+	TRY(node_read_key(call, args, kind, ret_key));
 	const struct identity who = object_tag_identity(ret_key);
 	const struct ip_addr id = identity_id(&who);
 	const struct query node = query_name(kind, QUERY_KEY, ret_key->name, 0);
 	if (kind == OBJECT_MUX)
 		return api_query(call, node);
-	const int code = api_query(call, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0));
-	return code != 0 ? code : api_query_more(call, node);
+	TRY(api_query(call, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0)));
+	return api_query_more(call, node);
 }
 
 int node_refuse_unknown(struct api_call *call, const struct object_key *key)
@@ -73,17 +73,16 @@ static void put_added_prefixes(json_t *result, const struct node_info *node)
 		                    object_json_of_prefixes(node->added_prefixes, node->n_added_prefixes));
 }
 
-static int show(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
+static int show_node(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
 {
 	const enum node_counters counters = read_counters(args, NODE_COUNTERS_OWN);
 	struct nodes_request which = { .role = role_of(kind), .vip_page = counters != NODE_COUNTERS_ALL };
 	struct object_key key;
-	int code = node_fetch(call, args, kind, &key);
-	if (code == 0 && kind == OBJECT_HOST && call->state.hosts.n == 0) // a tenant sees only the marks
-		code = api_query_more(call, query_name(OBJECT_HOST_GONE, QUERY_KEY, key.name, 0));
+	TRY(node_fetch(call, args, kind, &key));
+	if (kind == OBJECT_HOST && call->state.hosts.n == 0) // a tenant sees only the marks
+		TRY(api_query_more(call, query_name(OBJECT_HOST_GONE, QUERY_KEY, key.name, 0)));
 	memcpy(which.name, key.name, sizeof which.name);
-	if (code != 0 || client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
-		return call->err.code;
+	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
 	if (call->nodes.n == 0)
 		return node_refuse_unknown(call, &key);
 	edit_set_etag(call, key);
@@ -95,12 +94,12 @@ static int show(struct api_call *call, const json_t *args, enum object_kind kind
 
 int nodes_show_mux(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return show(call, args, OBJECT_MUX, ret_result);
+	return show_node(call, args, OBJECT_MUX, ret_result);
 }
 
 int nodes_show_host(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return show(call, args, OBJECT_HOST, ret_result);
+	return show_node(call, args, OBJECT_HOST, ret_result);
 }
 
 // ---- lists ----
@@ -114,30 +113,30 @@ struct listing {
 	bool is_full;
 };
 
-// The objects of call->nodes. They are adjacent, unless a filter has skipped some.
+// Fetches the stored objects of the nodes in call->nodes. These objects are adjacent, unless a filter has skipped some
+// nodes.
 static int fetch_objects(struct listing *l)
 {
 	struct api_call *call = l->call;
 	struct query adjacent = { .kind = l->kind, .limit = call->nodes.n };
 	memcpy(adjacent.from.name, call->nodes.items[0].name, NAME_BYTES);
 	memcpy(adjacent.filter.text, l->request.text, NAME_BYTES);
-	int code = api_query(call, adjacent);
-	if (code == 0 && store_objects(&call->state, l->kind)->n == 0) { // a tenant sees only the marks of hosts
+	TRY(api_query(call, adjacent));
+	if (store_objects(&call->state, l->kind)->n == 0) { // a tenant sees only the marks of hosts
 		adjacent = (struct query){ .kind = OBJECT_HOST_GONE, .from = adjacent.from };
 		return l->kind == OBJECT_HOST ? api_query_more(call, adjacent) : 0;
 	}
-	for (uint32_t i = 0; code == 0 && i < call->nodes.n; i++)
+	for (uint32_t i = 0; i < call->nodes.n; i++)
 		if (node_lookup_info(&call->state, &call->nodes.items[i]) == nullptr)
-			code = api_query_more(call, query_name(l->kind, QUERY_KEY, call->nodes.items[i].name, 0));
-	return code;
+			TRY(api_query_more(call, query_name(l->kind, QUERY_KEY, call->nodes.items[i].name, 0)));
+	return 0;
 }
 
-// A mux with the counters of thousands of VIPs ends its page.
+// Adds a mux that has the counters of thousands of VIPs. Such a mux ends the page.
 static int add_large_mux(struct listing *l, const char *name)
 {
 	struct node_list whole;
-	if (client_get_nodes(l->call->client, ROLE_MUX, name, &whole, &l->call->err) != 0)
-		return l->call->err.code;
+	TRY(client_get_nodes(l->call->client, ROLE_MUX, name, &whole, &l->call->err));
 	if (whole.n > 0)
 		json_array_append_new(l->items, node_json_make(&l->call->state, whole.items, l->counters));
 	node_list_fini(&whole);
@@ -149,29 +148,29 @@ static int add_large_mux(struct listing *l, const char *name)
 	return 0;
 }
 
-// The leader decides how many nodes it asks at a time.
+// Adds the next batch of nodes. The leader decides how many nodes it asks at a time.
 static int add_batch(struct listing *l)
 {
 	struct api_call *call = l->call;
 	const struct message request = { .type = MESSAGE_NODES_REQUEST, .nodes_request = l->request };
 	struct message reply;
-	if (client_request(call->client, &request, MESSAGE_NODES_REPLY, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(client_request(call->client, &request, MESSAGE_NODES_REPLY, &reply, &call->err));
 	node_list_fini(&call->nodes);
 	call->nodes = (struct node_list){ reply.nodes.n, reply.nodes.items };
 	memcpy(l->request.from.name, reply.nodes.next.name, NAME_BYTES);
-	int code = call->nodes.n > 0 ? fetch_objects(l) : 0;
-	for (uint32_t i = 0; code == 0 && !l->is_full && i < call->nodes.n; i++) {
+	if (call->nodes.n > 0)
+		TRY(fetch_objects(l));
+	for (uint32_t i = 0; !l->is_full && i < call->nodes.n; i++) {
 		const struct node_status *node = &call->nodes.items[i];
 		if (l->counters == NODE_COUNTERS_ALL && node->role == ROLE_MUX && node->n_vip_pages > 1)
-			code = add_large_mux(l, node->name);
+			TRY(add_large_mux(l, node->name));
 		else
 			json_array_append_new(l->items, node_json_make(&call->state, node, l->counters));
 	}
-	return code;
+	return 0;
 }
 
-static int list(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
+static int list_nodes(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
 {
 	const size_t limit = json_get_number(args, "limit");
 	struct listing l = { .call = call,
@@ -187,23 +186,23 @@ static int list(struct api_call *call, const json_t *args, enum object_kind kind
 	query_filter_set_text(r->from.name, sizeof r->from.name, json_get_text(args, "cursor"));
 	if (strcmp(r->from.name, json_get_text(args, "cursor")) != 0)
 		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
-	int code;
-	l.items = json_array();
+	json_auto_t *items = json_array();
+	l.items = items;
 	do {
 		r->limit = limit != 0 ? (uint32_t)(limit - json_array_size(l.items)) : 0;
-		code = add_batch(&l);
+		TRY(add_batch(&l));
 		l.is_full |= limit != 0 && json_array_size(l.items) >= limit;
-	} while (code == 0 && !l.is_full && r->from.name[0] != '\0');
-	*ret_result = page_make(l.items, r->from.name);
-	return code;
+	} while (!l.is_full && r->from.name[0] != '\0');
+	*ret_result = page_make(TAKE(items), r->from.name);
+	return 0;
 }
 
 int nodes_list_muxes(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return list(call, args, OBJECT_MUX, ret_result);
+	return list_nodes(call, args, OBJECT_MUX, ret_result);
 }
 
 int nodes_list_hosts(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return list(call, args, OBJECT_HOST, ret_result);
+	return list_nodes(call, args, OBJECT_HOST, ret_result);
 }

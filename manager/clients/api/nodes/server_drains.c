@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/stored_causes.h"
 #include "manager/clients/api/nodes/node_json.h"
 #include "manager/clients/api/nodes/nodes.h"
@@ -24,9 +25,9 @@ static int fetch_server(struct api_call *call, const json_t *args, struct server
 {
 	struct object_key key;
 	const struct store *state = &call->state;
-	if (node_fetch(call, args, OBJECT_HOST, &key) != 0 || api_query_more(call, query_all(OBJECT_MUX, 0)) != 0 ||
-	    api_query_more(call, query_all(OBJECT_MANAGER, 0)) != 0)
-		return call->err.code;
+	TRY(node_fetch(call, args, OBJECT_HOST, &key));
+	TRY(api_query_more(call, query_all(OBJECT_MUX, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_MANAGER, 0)));
 	const struct node_info *host = store_lookup_host(state, key.name);
 	const struct node_info *mux = store_lookup_mux(state, key.name);
 	if (host == nullptr && mux == nullptr)
@@ -41,21 +42,19 @@ static int fetch_server(struct api_call *call, const json_t *args, struct server
 	return 0;
 }
 
-// Follows fetch_server.
+// Asks the managers which step their quorum needs before the server goes down. Call this after fetch_server.
 static int ask_managers(struct api_call *call, struct server_facts *f)
 {
 	if (f->manager_id == 0)
 		return 0;
-	struct cluster_view *view = memory_array(1, sizeof *view);
+	SCOPED_MEMORY struct cluster_view *view = memory_array(1, sizeof *view);
 	if (view == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	const int code = cluster_view_ask(call->managers, false, view, &call->err);
-	if (code == 0)
-		f->step = server_quorum_step(&call->state, view, f->manager_id, &f->heir);
+	TRY(cluster_view_ask(call->managers, false, view, &call->err));
+	f->step = server_quorum_step(&call->state, view, f->manager_id, &f->heir);
 	if (f->step == QUORUM_YIELD && !f->has_mux) // the vote follows the drain of the mux
 		f->step = QUORUM_NEEDS;
-	memory_free(view);
-	return code;
+	return 0;
 }
 
 // ---- the steps of a change ----
@@ -64,8 +63,8 @@ static int ask_managers(struct api_call *call, struct server_facts *f)
 static int run_step(struct api_call *call, const struct server_facts *f, edit_fn *operation, struct submission *all,
                     json_t *plan)
 {
-	json_t *args = json_pack("{s:s, s:b}", "name", f->name, "dry_run", all->terms.is_dry_run);
-	json_t *result = nullptr;
+	json_auto_t *args = json_pack("{s:s, s:b}", "name", f->name, "dry_run", all->terms.is_dry_run);
+	json_auto_t *result = nullptr;
 	const int code = operation(call, args, &result);
 	if (code == 0) {
 		all->version = json_get_number(result, "version");
@@ -75,8 +74,6 @@ static int run_step(struct api_call *call, const struct server_facts *f, edit_fn
 	for (size_t i = 0; i < json_array_size(losses); i++)
 		json_array_append(json_object_get(plan, "risks"), json_object_get(json_array_get(losses, i), "text"));
 	json_array_extend(json_object_get(plan, "warnings"), json_object_get(result, "warnings"));
-	json_decref(result);
-	json_decref(args);
 	api_call_clear(call);
 	return code;
 }
@@ -84,10 +81,10 @@ static int run_step(struct api_call *call, const struct server_facts *f, edit_fn
 // Tries all steps first, so that a refusal leaves no server half drained.
 static int plan_drain(struct api_call *call, const struct server_facts *f, struct submission *all, json_t *plan)
 {
-	if (f->has_host && run_step(call, f, nodes_drain_host, all, plan) != 0)
-		return call->err.code;
-	if (f->has_mux && run_step(call, f, nodes_drain_mux, all, plan) != 0)
-		return call->err.code;
+	if (f->has_host)
+		TRY(run_step(call, f, nodes_drain_host, all, plan));
+	if (f->has_mux)
+		TRY(run_step(call, f, nodes_drain_mux, all, plan));
 	if (f->step == QUORUM_TRANSFER || (f->has_mux && !f->is_drained))
 		all->is_unchanged = false;
 	json_t *warnings = json_object_get(plan, "warnings");
@@ -99,7 +96,8 @@ static int plan_drain(struct api_call *call, const struct server_facts *f, struc
 	return 0;
 }
 
-// A mark keeps its cause, so the drain of `mux drain` is replaced within one command.
+// Drains the server's mux. A stored mark keeps its cause, so a drain by `mux drain` is deleted and stored again within
+// one command.
 static int drain_mux_of_server(struct api_call *call, const struct server_facts *f, struct submission *all)
 {
 	const struct object_key key = object_key_of_name(OBJECT_MUX_DRAIN, f->name);
@@ -118,10 +116,10 @@ static int carry_out_drain(struct api_call *call, const struct server_facts *f, 
 {
 	all->terms.is_dry_run = false;
 	all->is_unchanged = f->step != QUORUM_TRANSFER;
-	if (f->has_host && run_step(call, f, nodes_drain_host, all, nullptr) != 0)
-		return call->err.code;
-	if (f->has_mux && !f->is_drained && drain_mux_of_server(call, f, all) != 0)
-		return call->err.code;
+	if (f->has_host)
+		TRY(run_step(call, f, nodes_drain_host, all, nullptr));
+	if (f->has_mux && !f->is_drained)
+		TRY(drain_mux_of_server(call, f, all));
 	return f->step == QUORUM_TRANSFER ? client_transfer(call->client, f->heir, &call->err) : 0;
 }
 
@@ -131,17 +129,15 @@ int nodes_drain_server(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct server_facts f = {};
 	struct submission all = { .terms.is_dry_run = true, .is_unchanged = true };
-	if (fetch_server(call, args, &f) != 0 || ask_managers(call, &f) != 0)
-		return call->err.code;
+	TRY(fetch_server(call, args, &f));
+	TRY(ask_managers(call, &f));
 	*ret_result = json_pack("{s:s, s:[], s:[]}", "server", f.name, "risks", "warnings");
-	if (plan_drain(call, &f, &all, *ret_result) != 0)
-		return call->err.code;
+	TRY(plan_drain(call, &f, &all, *ret_result));
 	const char *risk = json_string_value(json_array_get(json_object_get(*ret_result, "risks"), 0));
 	if (!json_get_flag(args, "dry_run")) {
 		if (risk != nullptr && !json_get_flag(args, "force"))
 			return error_set(&call->err, ERR_CONFLICT, "server: %s, so the drain must be forced", risk);
-		if (carry_out_drain(call, &f, &all) != 0)
-			return call->err.code;
+		TRY(carry_out_drain(call, &f, &all));
 	}
 	submission_result(&all, "drained", *ret_result);
 	return 0;
@@ -152,20 +148,20 @@ int nodes_undrain_server(struct api_call *call, json_t *args, json_t **ret_resul
 {
 	struct server_facts f = {};
 	struct submission all = { .terms.is_dry_run = json_get_flag(args, "dry_run"), .is_unchanged = true };
-	if (fetch_server(call, args, &f) != 0)
-		return call->err.code;
+	TRY(fetch_server(call, args, &f));
 	all.version = call->state.version;
-	if (f.has_host && run_step(call, &f, nodes_undrain_host, &all, nullptr) != 0)
-		return call->err.code;
-	if (f.is_mux_drained && run_step(call, &f, nodes_undrain_mux, &all, nullptr) != 0)
-		return call->err.code;
+	if (f.has_host)
+		TRY(run_step(call, &f, nodes_undrain_host, &all, nullptr));
+	if (f.is_mux_drained)
+		TRY(run_step(call, &f, nodes_undrain_mux, &all, nullptr));
 	*ret_result = submission_result(&all, "undrained", json_pack("{s:s}", "server", f.name));
 	return 0;
 }
 
 // ---- progress ----
 
-// A DIP that the managers could not drain keeps getting connections, so there is no end to wait for.
+// Returns true if the drain of a host or mux has ended. A DIP that the managers could not drain keeps getting
+// connections, so it is not waited for.
 static bool has_ended(const json_t *part)
 {
 	const json_t *dips = json_object_get(part, "dips");
@@ -192,12 +188,12 @@ static int add_progress(struct api_call *call, json_t *args, const char *role, e
 int nodes_show_server_drain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct server_facts f = {};
-	if (fetch_server(call, args, &f) != 0 || ask_managers(call, &f) != 0)
-		return call->err.code;
+	TRY(fetch_server(call, args, &f));
+	TRY(ask_managers(call, &f));
 	*ret_result = json_pack("{s:s, s:b, s:[]}", "server", f.name, "drained", true, "waits_for");
 	if (f.step == QUORUM_TRANSFER || f.step == QUORUM_YIELD)
 		json_array_append_new(json_object_get(*ret_result, "waits_for"), json_string("manager"));
-	if (f.has_host && add_progress(call, args, "host", nodes_show_host_drain, *ret_result) != 0)
-		return call->err.code;
+	if (f.has_host)
+		TRY(add_progress(call, args, "host", nodes_show_host_drain, *ret_result));
 	return f.has_mux ? add_progress(call, args, "mux", nodes_show_mux_drain, *ret_result) : 0;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/node_json.h"
@@ -97,20 +98,21 @@ static void mark_isolated(const struct node_list *nodes, json_t *servers)
 			json_object_set_new(json_array_get(servers, i), "cut_off", json_true());
 }
 
-// A brief list would lack the VIPs that the muxes hold, and most of the hosts that are well.
+// Fetches the managers, muxes and hosts, and the VIPs that the muxes hold. A brief list of nodes would lack those VIPs,
+// and most of the healthy hosts.
 static int fetch_servers(struct api_call *call, struct cluster_view *view)
 {
 	const struct nodes_request which = { .detail = DETAIL_NONZERO, .vip_page = 1 };
-	if (cluster_view_ask(call->managers, false, view, &call->err) != 0 ||
-	    client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0 ||
-	    api_query(call, query_all(OBJECT_MUX, 0)) != 0 || api_query_more(call, query_all(OBJECT_HOST, 0)) != 0 ||
-	    api_query_more(call, query_all(OBJECT_MANAGER, 0)) != 0)
-		return call->err.code;
+	TRY(cluster_view_ask(call->managers, false, view, &call->err));
+	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
+	TRY(api_query(call, query_all(OBJECT_MUX, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_HOST, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_MANAGER, 0)));
 	for (uint32_t i = 0; i < call->nodes.n; i++) {
 		const struct announce_status *a = &call->nodes.items[i].announce;
 		const struct query held = { .kind = OBJECT_VIP, .by = QUERY_KEY, .n_addrs = a->n_held, .addrs = a->held };
-		if (a->n_held > 0 && api_query_more(call, held) != 0)
-			return call->err.code;
+		if (a->n_held > 0)
+			TRY(api_query_more(call, held));
 	}
 	return 0;
 }
@@ -118,18 +120,17 @@ static int fetch_servers(struct api_call *call, struct cluster_view *view)
 int nodes_list_servers(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct store *state = &call->state;
-	struct cluster_view *view = memory_array(1, sizeof *view);
+	SCOPED_MEMORY struct cluster_view *view = memory_array(1, sizeof *view);
 	if (view == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	const int code = fetch_servers(call, view);
+	TRY(fetch_servers(call, view));
 	json_t *items = json_array();
-	for (uint32_t i = 0; code == 0 && i < state->muxes.n; i++)
+	for (uint32_t i = 0; i < state->muxes.n; i++)
 		json_array_append_new(items, make_server(call, view, store_mux(state, i)));
-	for (uint32_t i = 0; code == 0 && i < state->hosts.n; i++)
+	for (uint32_t i = 0; i < state->hosts.n; i++)
 		if (store_lookup_mux(state, store_host(state, i)->name) == nullptr)
 			json_array_append_new(items, make_server(call, view, store_host(state, i)));
 	mark_isolated(&call->nodes, items);
 	*ret_result = page_cut(items, args, "name");
-	memory_free(view);
-	return code;
+	return 0;
 }

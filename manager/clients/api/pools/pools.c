@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "manager/clients/api/base/server_names.h"
 #include "manager/clients/api/plan/edit.h"
@@ -22,7 +23,8 @@ static int locate_pool(struct api_call *call, const json_t *args, struct documen
 	return 0;
 }
 
-// Into call->state. NULL: there is none, or call->err is set.
+// Fetches the named pool into call->state. Returns null if there is no such pool, or after a failure, which sets
+// call->err.
 static const struct pool *get_pool(struct api_call *call, const json_t *args, bool must_exist)
 {
 	const char *name = json_get_text(args, "name");
@@ -58,8 +60,7 @@ int pools_list(struct api_call *call, json_t *args, json_t **ret_result)
 	char next[NAME_BYTES];
 	struct query query = query_all(OBJECT_POOL, 0);
 	query_filter_set_text(query.filter.text, sizeof query.filter.text, json_get_text(args, "q"));
-	if (page_query(call, args, query, next) != 0)
-		return call->err.code;
+	TRY(page_query(call, args, query, next));
 	json_t *pools = json_array();
 	for (uint32_t i = 0; i < call->state.pools.n; i++)
 		json_array_append_new(pools, make_pool(store_at(&call->state.pools, i)));
@@ -77,14 +78,15 @@ int pools_show(struct api_call *call, json_t *args, json_t **ret_result)
 	return 0;
 }
 
-// `until_ms` is 0 for a VIP.
+// Returns the row of one address of a pool. `until_ms` is the end of its hold-down, or 0 if a VIP uses it.
 static json_t *make_holder(const struct ip_addr *addr, const char *tenant, const char *name, uint64_t until_ms)
 {
 	return json_pack("{s:o, s:s, s:s, s:s, s:o}", "address", json_from_addr(addr), "tenant", tenant, "name", name,
 	                 "state", until_ms == 0 ? "used" : "resting", "until", json_from_time(until_ms));
 }
 
-// The leader's clock decides which rests are over.
+// Lists the addresses that are in use or in hold-down. `usage` comes from the leader, whose clock decides which
+// hold-downs are over.
 static json_t *make_holders(const struct store *state, const struct pool_usage usage[2])
 {
 	json_t *rows = json_array();
@@ -109,8 +111,7 @@ int pools_list_holders(struct api_call *call, json_t *args, json_t **ret_result)
 	if (pool == nullptr)
 		return call->err.code;
 	const struct pool_usage usage[2] = { pool->usage[0], pool->usage[1] }; // the next query frees the pool
-	if (page_query(call, args, query_name(kind, QUERY_POOL, pool->name, 0), next) != 0)
-		return call->err.code;
+	TRY(page_query(call, args, query_name(kind, QUERY_POOL, pool->name, 0), next));
 	*ret_result = page_make(make_holders(&call->state, usage), next);
 	return 0;
 }
@@ -130,64 +131,54 @@ static void add_effects(struct api_call *call, const struct submission *s, json_
 	json_object_set_new(result, "plan", plan);
 }
 
-// The effects are found first, while the pool still has all its VIPs.
-static int submit(struct api_call *call, const json_t *args, struct change *change, const char *what,
-                  json_t **ret_result)
+// Submits a change of a pool. Its effects are found first, while the pool still has all its VIPs.
+static int submit_pool(struct api_call *call, const json_t *args, struct change *change, const char *what,
+                       json_t **ret_result)
 {
 	struct submission s = { .changes = { 1, 1, change } };
-	json_t *effects = pool_effects_plan(call->client, store_lookup(&call->state, &change->key),
-	                                    change->is_delete ? nullptr : change->pool);
-	if (edit_submit(call, args, change->key, &s) == 0) {
-		*ret_result = submission_result(&s, what, json_pack("{s:s}", "pool", change->key.name));
-		add_effects(call, &s, effects, *ret_result);
-	}
-	json_decref(effects);
-	return call->err.code;
+	json_auto_t *effects = pool_effects_plan(call->client, store_lookup(&call->state, &change->key),
+	                                         change->is_delete ? nullptr : change->pool);
+	TRY(edit_submit(call, args, change->key, &s));
+	*ret_result = submission_result(&s, what, json_pack("{s:s}", "pool", change->key.name));
+	add_effects(call, &s, effects, *ret_result);
+	return 0;
 }
 
-// A repeated change succeeds whatever "if_version" says.
+// Stores the pool, and sets the ETag. A repeated change succeeds whatever "if_version" says.
 static int send_pool(struct api_call *call, json_t *args, const struct pool *old, struct change *put,
                      json_t **ret_result)
 {
-	json_t *terms = json_copy(args);
+	json_auto_t *terms = json_copy(args);
 	if (terms == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (pool_json_equal(put->pool, old))
 		json_object_del(terms, "if_version");
 	put->pool->revision = 0; // the ETag guards the change
-	const int code = submit(call, terms, put, old == nullptr ? "created" : "changed", ret_result);
-	json_decref(terms);
-	if (code != 0 || json_get_flag(args, "dry_run"))
-		return code;
+	TRY(submit_pool(call, terms, put, old == nullptr ? "created" : "changed", ret_result));
+	if (json_get_flag(args, "dry_run"))
+		return 0;
 	call->is_created = old == nullptr;
 	if (store_apply(&call->state, put) == 0)
 		edit_set_etag(call, put->key);
 	return 0;
 }
 
-static void warn_of_omissions(const struct pool *old, const struct pool *pool, const json_t *document, json_t *warnings)
-{
-	json_t *before = object_json_of_pool(old);
-	json_t *after = object_json_of_pool(pool);
-	body_warn_of_omissions("the pool", before, after, document, warnings);
-	json_decref(before);
-	json_decref(after);
-}
-
 static void warn_of_replaced_lists(const struct pool *old, const struct pool *pool, json_t *warnings)
 {
 	json_t *before = object_json_of_pool(old);
-	json_t *result = json_pack("{s:O}", "warnings", warnings);
+	json_auto_t *result = json_pack("{s:O}", "warnings", warnings);
 	json_object_del(before, "announce"); // the plan says what that loses
 	body_warn_of_losses("the pool", before, object_json_of_pool(pool), result);
-	json_decref(result);
 }
 
 static json_t *make_warnings(const struct pool *old, const struct pool *pool, const json_t *document)
 {
 	json_t *warnings = json_array();
-	if (old != nullptr)
-		warn_of_omissions(old, pool, document, warnings);
+	if (old != nullptr) {
+		json_auto_t *before = object_json_of_pool(old);
+		json_auto_t *after = object_json_of_pool(pool);
+		body_warn_of_omissions("the pool", before, after, document, warnings);
+	}
 	fields_json_warn(&pool_announce_record, document, "", warnings);
 	return warnings;
 }
@@ -199,24 +190,21 @@ static int change_pool(struct api_call *call, json_t *args, bool keeps_fields, j
 		return call->err.code;
 	struct pool fresh = { .rest_s = POOL_REST_DEFAULT_S };
 	text_copy(fresh.name, sizeof fresh.name, json_get_text(args, "name"));
+	SCOPED(change_fini)
 	struct change put = { .key = object_key_of_name(OBJECT_POOL, fresh.name),
 		                  .pool = fields_clone(&pool_record, keeps_fields ? old : &fresh, sizeof fresh) };
 	if (put.pool == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	json_t *document = json_object_get(args, "document");
-	int code = pool_json_merge(document, "", put.pool, &call->err) != 0 ? api_bad_request(call) : 0;
-	if (code == 0)
-		code = server_names_resolve_pool(call->client, put.pool, &call->err);
-	json_t *warnings = code == 0 ? make_warnings(old, put.pool, document) : nullptr;
-	if (code == 0 && keeps_fields)
+	if (pool_json_merge(document, "", put.pool, &call->err) != 0)
+		return api_bad_request(call);
+	TRY(server_names_resolve_pool(call->client, put.pool, &call->err));
+	json_auto_t *warnings = make_warnings(old, put.pool, document);
+	if (keeps_fields)
 		warn_of_replaced_lists(old, put.pool, warnings);
-	if (code == 0)
-		code = send_pool(call, args, old, &put, ret_result);
-	if (code == 0)
-		body_add_warnings(*ret_result, warnings);
-	json_decref(warnings);
-	change_fini(&put);
-	return code;
+	TRY(send_pool(call, args, old, &put, ret_result));
+	body_add_warnings(*ret_result, warnings);
+	return 0;
 }
 
 static int try_put(struct api_call *call, json_t *args, json_t **ret_result)
@@ -234,8 +222,9 @@ static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
 	const struct pool *old = get_pool(call, args, true);
 	if (old == nullptr)
 		return call->err.code;
-	return submit(call, args, &(struct change){ .key = object_key_of_name(OBJECT_POOL, old->name), .is_delete = true },
-	              "deleted", ret_result);
+	return submit_pool(call, args,
+	                   &(struct change){ .key = object_key_of_name(OBJECT_POOL, old->name), .is_delete = true },
+	                   "deleted", ret_result);
 }
 
 int pools_put(struct api_call *call, json_t *args, json_t **ret_result)
@@ -258,7 +247,7 @@ static json_t *make_document(struct api_call *call, const void *pool)
 	return object_json_of_pool(pool);
 }
 
-// "bgp" is an advertisement without details.
+// Turns a bare word such as "bgp" into an advertisement without details.
 static json_t *make_advertisement(const char *field, const json_t *present, const char *text, struct error *err)
 {
 	return json_pack("{s:s}", "by", text);

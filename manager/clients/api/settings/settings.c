@@ -1,6 +1,7 @@
 // Reads the settings and their versions.
 #include "manager/clients/api/settings/settings.h"
 
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "manager/clients/api/plan/versions.h"
 #include "manager/core/state/protections.h"
@@ -16,51 +17,45 @@ int settings_fetch(struct api_call *call)
 	return versions_find(call->client, &vip_version_settings_id, call->state.version, &call->etag, &call->err);
 }
 
-// Each version has its settings. The caller finishes the list either way.
+// Fetches the versions of the settings, and checks that each version has its settings. The caller frees the list, also
+// after a failure.
 static int get_history(struct api_call *call, struct vip_version_list *list)
 {
-	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0)
-		return call->err.code;
-	int code = client_get_versions(call->client, &vip_version_settings_id, 0, list, &call->err);
-	for (uint32_t i = 0; code == 0 && i < list->n; i++)
+	TRY(api_query(call, query_all(OBJECT_CLUSTER, 0)));
+	TRY(client_get_versions(call->client, &vip_version_settings_id, 0, list, &call->err));
+	for (uint32_t i = 0; i < list->n; i++)
 		if (list->items[i].settings == nullptr)
-			code = error_set(&call->err, ERR_MALFORMED, "the leader sent a version without its settings");
-	return code;
+			return error_set(&call->err, ERR_MALFORMED, "the leader sent a version without its settings");
+	return 0;
 }
 
 int settings_get_version(struct api_call *call, uint64_t version, struct cluster_settings *ret_settings)
 {
-	struct vip_version_list list = {};
+	SCOPED(vip_version_list_fini) struct vip_version_list list = {};
 	uint32_t i = 0;
-	int code = get_history(call, &list);
+	TRY(get_history(call, &list));
 	while (i < list.n && list.items[i].version != version)
 		i++;
-	if (code == 0 && i == list.n)
-		code = error_set(&call->err, ERR_NOT_FOUND,
+	if (i == list.n)
+		return error_set(&call->err, ERR_NOT_FOUND,
 		                 "settings: version %llu is not kept; `anantactl settings history` lists those that are",
 		                 (unsigned long long)version);
-	else if (code == 0)
-		*ret_settings = *list.items[i].settings;
-	vip_version_list_fini(&list);
-	return code;
+	*ret_settings = *list.items[i].settings;
+	return 0;
 }
 
 int settings_list_versions(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct vip_version_list list = {};
-	int code = get_history(call, &list);
-	if (code == 0) {
-		json_t *items = versions_make(call->client, &list);
-		for (uint32_t i = 0; i < list.n; i++) {
-			json_t *item = json_array_get(items, list.n - 1 - i);
-			json_object_del(item, "deleted");
-			json_object_set_new(item, "changes",
-			                    settings_edit_diff(list.items[i > 0 ? i - 1 : 0].settings, list.items[i].settings));
-		}
-		code = versions_page(call, args, items, ret_result);
+	SCOPED(vip_version_list_fini) struct vip_version_list list = {};
+	TRY(get_history(call, &list));
+	json_t *items = versions_make(call->client, &list);
+	for (uint32_t i = 0; i < list.n; i++) {
+		json_t *item = json_array_get(items, list.n - 1 - i);
+		json_object_del(item, "deleted");
+		json_object_set_new(item, "changes",
+		                    settings_edit_diff(list.items[i > 0 ? i - 1 : 0].settings, list.items[i].settings));
 	}
-	vip_version_list_fini(&list);
-	return code;
+	return versions_page(call, args, items, ret_result);
 }
 
 static json_t *make_document(const struct store *state, const json_t *args)
@@ -84,20 +79,21 @@ static json_t *make_document(const struct store *state, const json_t *args)
 	return document;
 }
 
-// The certificates of tenants and placers get the defaults. Their tokens are refused.
+// A tenant or orchestrator gets the defaults if it calls with a certificate, and is refused if it calls with a token.
 int settings_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const bool has_token = call->managers->bearer.secret[0] != '\0';
-	const int code = has_token ? settings_fetch(call) : api_query(call, query_all(OBJECT_CLUSTER, 0));
-	if (code == 0)
-		*ret_result = make_document(&call->state, args);
-	return code;
+	if (has_token)
+		TRY(settings_fetch(call));
+	else
+		TRY(api_query(call, query_all(OBJECT_CLUSTER, 0)));
+	*ret_result = make_document(&call->state, args);
+	return 0;
 }
 
 int settings_show_version(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	if (settings_get_version(call, json_get_number(args, "version"), &call->state.settings) != 0)
-		return call->err.code;
+	TRY(settings_get_version(call, json_get_number(args, "version"), &call->state.settings));
 	call->state.has_settings = true;
 	*ret_result = make_document(&call->state, args);
 	return 0;

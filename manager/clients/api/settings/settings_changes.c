@@ -1,4 +1,5 @@
-// Changes of the settings. Each reads them, and holds only for what it has read.
+// Changes the settings. Each change reads the settings first, and holds only for the version that it has read.
+#include "common/base/scope.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/api/plan/dry_run.h"
 #include "manager/clients/api/plan/network_warnings.h"
@@ -24,48 +25,46 @@ struct request {
 	struct submission submission;
 };
 
-static bool differs(const struct api_call *call, const struct request *r)
+static bool differs_from_stored(const struct api_call *call, const struct request *r)
 {
 	return !cluster_settings_equal(&call->state.settings, &r->change.settings);
 }
 
-static int prepare(struct api_call *call, json_t *args, struct request *r)
+static int prepare_change(struct api_call *call, json_t *args, struct request *r)
 {
 	const unsigned long long expected = json_get_number(args, "if_version");
-	if (settings_fetch(call) != 0)
-		return call->err.code;
-	if (r->edit != nullptr)
+	TRY(settings_fetch(call));
+	if (r->edit != nullptr) {
 		r->change.settings = call->state.settings;
-	int code = r->edit != nullptr ? r->edit(call, r) : 0;
-	if (code == 0 && r->keeps_announcing)
-		code = unannounced_check_settings(call->client, &call->state.settings, &r->change.settings, &call->err);
-	if (code != 0 || json_given(args, "if_version") == nullptr || expected == call->etag || !differs(call, r))
-		return code;
+		TRY(r->edit(call, r));
+	}
+	if (r->keeps_announcing)
+		TRY(unannounced_check_settings(call->client, &call->state.settings, &r->change.settings, &call->err));
+	if (json_given(args, "if_version") == nullptr || expected == call->etag || !differs_from_stored(call, r))
+		return 0;
 	return error_because(&call->err, REASON_PRECONDITION, "the settings are at version %llu, not at %llu",
 	                     (unsigned long long)call->etag, expected);
 }
 
-// A dry run that the leader does not decide.
-static int predict(struct api_call *call, struct request *r)
+// Makes a dry run in this program, without sending the change to the leader.
+static int preview_change(struct api_call *call, struct request *r)
 {
 	struct submission *s = &r->submission;
-	struct store after;
+	SCOPED(store_fini) struct store after = {};
 	s->version = call->state.version;
-	if (schema_step_find(call->managers, &s->changes, &s->schema, &call->err) != 0)
-		return call->err.code;
+	TRY(schema_step_find(call->managers, &s->changes, &s->schema, &call->err));
 	// An IPv6 VIP forbids another hash.
-	if (r->change.settings.ip6_hash != call->state.settings.ip6_hash &&
-	    api_query_more(call, query_all(OBJECT_VIP, 0)) != 0)
-		return call->err.code;
+	if (r->change.settings.ip6_hash != call->state.settings.ip6_hash)
+		TRY(api_query_more(call, query_all(OBJECT_VIP, 0)));
 	if (s->schema.to != 0)
 		call->state.schema = s->schema.to;
 	call->err = s->schema.refusal;
-	if (call->err.code == 0 && plan_apply(&call->state, &s->changes, 0, &after, &call->err) == 0)
-		store_fini(&after);
-	return call->err.code;
+	if (call->err.code != 0)
+		return call->err.code;
+	return plan_apply(&call->state, &s->changes, 0, &after, &call->err);
 }
 
-static int submit(struct api_call *call, const json_t *args, struct request *r)
+static int submit_change(struct api_call *call, const json_t *args, struct request *r)
 {
 	struct submission *s = &r->submission;
 	const uint64_t since = json_get_number(args, "unchanged_since");
@@ -73,7 +72,7 @@ static int submit(struct api_call *call, const json_t *args, struct request *r)
 	*s = (struct submission){ .changes = { 1, 1, &r->change },
 		                      .terms.is_dry_run = is_preview || json_get_flag(args, "dry_run") };
 	if (is_preview)
-		return predict(call, r);
+		return preview_change(call, r);
 	r->expect = (struct vip_expect){ vip_version_settings_id, call->state.version };
 	if (json_given(args, "unchanged_since") != nullptr && since < r->expect.version)
 		r->expect.version = since > 0 ? since : 1;
@@ -94,11 +93,12 @@ static json_t *make_result(struct api_call *call, struct request *r)
 {
 	struct lost_protections lost;
 	struct submission *s = &r->submission;
-	if (s->is_unchanged && differs(call, r)) { // somebody else has made the same change since the reading
+	if (s->is_unchanged && differs_from_stored(call, r)) { // somebody else has made the same change since the reading
 		call->state.settings = r->change.settings;
 		versions_set_etag(call, &vip_version_settings_id, s);
 	}
-	s->is_unchanged = !differs(call, r); // the leader counts it as a change when it first stores the defaults
+	// The leader reports a change when it first stores the defaults, so its answer does not decide this.
+	s->is_unchanged = !differs_from_stored(call, r);
 	if (!s->is_unchanged && !s->terms.is_dry_run)
 		call->etag = s->version;
 	protections_compare_settings(&call->state, &call->state.settings, &r->change.settings, &lost);
@@ -115,40 +115,39 @@ static json_t *make_result(struct api_call *call, struct request *r)
 static int attempt_change(struct api_call *call, void *user, bool is_last)
 {
 	struct request *r = user;
-	if (prepare(call, r->args, r) == 0 && submit(call, r->args, r) == 0)
+	if (prepare_change(call, r->args, r) == 0 && submit_change(call, r->args, r) == 0)
 		return 0;
 	return json_given(r->args, "unchanged_since") != nullptr ? api_fail_precondition(call) : (int)call->err.code;
 }
 
-static int change(struct api_call *call, json_t *args, struct request *r, json_t **ret_result)
+static int change_settings(struct api_call *call, json_t *args, struct request *r, json_t **ret_result)
 {
 	r->change.key.kind = OBJECT_SETTINGS;
 	r->args = args;
-	if (api_retry(call, ATTEMPTS_MAX, attempt_change, r) != 0)
-		return call->err.code;
+	TRY(api_retry(call, ATTEMPTS_MAX, attempt_change, r));
 	*ret_result = make_result(call, r);
 	return 0;
 }
 
-static int merge(struct api_call *call, struct request *r)
+static int merge_patch(struct api_call *call, struct request *r)
 {
 	settings_patch_apply(&r->patch, &r->change.settings);
 	return 0;
 }
 
-// Takes ownership of the document.
+// Merges the settings of a document into the present settings.
 static int apply_document(struct api_call *call, json_t *args, json_t *document, struct request *r, json_t **ret_result)
 {
-	r->edit = merge;
-	if (settings_json_read(document, "", &r->patch, &call->err) == 0 && change(call, args, r, ret_result) == 0)
-		body_warn(&settings_record, document, *ret_result);
-	json_decref(document);
-	return call->err.code;
+	r->edit = merge_patch;
+	TRY(settings_json_read(document, "", &r->patch, &call->err));
+	TRY(change_settings(call, args, r, ret_result));
+	body_warn(&settings_record, document, *ret_result);
+	return 0;
 }
 
 int settings_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	json_t *document = json_copy(json_object_get(args, "document"));
+	json_auto_t *document = json_copy(json_object_get(args, "document"));
 	json_object_del(document, "status");
 	return apply_document(call, args, document, &(struct request){ .what = "applied", .keeps_announcing = true },
 	                      ret_result);
@@ -157,7 +156,7 @@ int settings_put(struct api_call *call, json_t *args, json_t **ret_result)
 // In a JSON merge patch, null resets a setting or a group.
 int settings_patch(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	json_t *document = json_deep_copy(json_object_get(args, "document"));
+	json_auto_t *document = json_deep_copy(json_object_get(args, "document"));
 	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
 		json_t *group = f->name != nullptr ? json_object_get(document, f->group) : nullptr;
 		if (json_is_null(group))
@@ -168,7 +167,7 @@ int settings_patch(struct api_call *call, json_t *args, json_t **ret_result)
 	return apply_document(call, args, document, &(struct request){ .what = "changed" }, ret_result);
 }
 
-static int assign(struct api_call *call, struct request *request)
+static int apply_assignments(struct api_call *call, struct request *request)
 {
 	struct error *err = &call->err;
 	struct json_reader r;
@@ -185,12 +184,11 @@ static int assign(struct api_call *call, struct request *request)
 
 int settings_assign(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct request r = { .what = "changed", .edit = assign, .warnings = json_array() };
-	const int code = change(call, args, &r, ret_result);
-	if (code == 0)
-		body_add_warnings(*ret_result, r.warnings);
-	json_decref(r.warnings);
-	return code;
+	json_auto_t *warnings = json_array();
+	struct request r = { .what = "changed", .edit = apply_assignments, .warnings = warnings };
+	TRY(change_settings(call, args, &r, ret_result));
+	body_add_warnings(*ret_result, warnings);
+	return 0;
 }
 
 int settings_reset(struct api_call *call, json_t *args, json_t **ret_result)
@@ -198,12 +196,12 @@ int settings_reset(struct api_call *call, json_t *args, json_t **ret_result)
 	struct request r = { .what = "reset to the defaults",
 		                 .keeps_announcing = true,
 		                 .change = { .is_delete = true, .settings = cluster_settings_default() } };
-	return change(call, args, &r, ret_result);
+	return change_settings(call, args, &r, ret_result);
 }
 
 int settings_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct request r = { .what = "rolled back", .keeps_announcing = true };
-	const int code = settings_get_version(call, json_get_number(args, "to"), &r.change.settings);
-	return code != 0 ? code : change(call, args, &r, ret_result);
+	TRY(settings_get_version(call, json_get_number(args, "to"), &r.change.settings));
+	return change_settings(call, args, &r, ret_result);
 }

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "common/model/value_text.h"
@@ -36,11 +37,11 @@ static json_t *make_leases(const struct api_call *call)
 struct lease_filter {
 	struct leases_request which;
 	uint16_t from_port; // of which.from_vip
-	bool is_history; // whenever they were held
+	bool is_history; // leases that have ended are wanted too
 	const struct node_info *host; // that has which.vip as its outside address
 };
 
-static bool fits(const struct ip_addr *wanted, const struct ip_addr *addr)
+static bool matches_address(const struct ip_addr *wanted, const struct ip_addr *addr)
 {
 	return ip_addr_is_unspecified(wanted) || ip_addr_equal(wanted, addr);
 }
@@ -48,7 +49,8 @@ static bool fits(const struct ip_addr *wanted, const struct ip_addr *addr)
 static bool is_wanted(const struct lease_filter *f, const struct lease *lease)
 {
 	const struct leases_request *w = &f->which;
-	if (!fits(&w->vip, &lease->vip) || !fits(&w->dip, &lease->dip) || (w->port != 0 && !lease_has_port(lease, w->port)))
+	if (!matches_address(&w->vip, &lease->vip) || !matches_address(&w->dip, &lease->dip) ||
+	    (w->port != 0 && !lease_has_port(lease, w->port)))
 		return false;
 	if (w->at_ms == 0)
 		return f->is_history || lease->ended_ms == 0;
@@ -67,9 +69,8 @@ static int read_filter(struct api_call *call, const json_t *args, struct lease_f
 	f->which.port = (uint16_t)json_get_number(args, "port");
 	if (json_given(args, "vip") == nullptr)
 		return api_query(call, query_all(OBJECT_CLUSTER, 0));
-	if (vip_find_addr(call, json_get_text(args, "vip"), &f->which.vip) != 0 ||
-	    api_query(call, query_addr(OBJECT_HOST, QUERY_OUTSIDE, &f->which.vip, 0)) != 0)
-		return call->err.code;
+	TRY(vip_find_addr(call, json_get_text(args, "vip"), &f->which.vip));
+	TRY(api_query(call, query_addr(OBJECT_HOST, QUERY_OUTSIDE, &f->which.vip, 0)));
 	f->host = store_find_outside(&call->state, &f->which.vip);
 	return 0;
 }
@@ -84,8 +85,7 @@ static int refuse_outside(struct api_call *call, const struct node_info *host)
 
 static int get_leases(struct api_call *call, const struct lease_filter *f)
 {
-	if (client_get_leases(call->client, &f->which, &call->leases, &call->err) != 0)
-		return call->err.code;
+	TRY(client_get_leases(call->client, &f->which, &call->leases, &call->err));
 	struct lease_list *list = &call->leases.leases;
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < list->n; i++) {
@@ -99,20 +99,19 @@ static int get_leases(struct api_call *call, const struct lease_filter *f)
 
 static int get_holders(struct api_call *call, bool with_former)
 {
-	struct addr_list dips = {};
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < call->leases.leases.n; i++)
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	for (uint32_t i = 0; i < call->leases.leases.n; i++)
 		if (addr_list_append(&dips, &call->leases.leases.items[i].dip) != 0)
-			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+			return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	addr_list_make_set(&dips);
-	if (code == 0 && dips.n > 0)
-		code = api_query_more(
-			call, (struct query){ .kind = OBJECT_DIP, .by = QUERY_KEY, .n_addrs = dips.n, .addrs = dips.items });
-	if (code == 0 && dips.n > 0 && with_former)
-		code = api_query_more(
-			call, (struct query){ .kind = OBJECT_FORMER_DIP, .by = QUERY_DIP, .n_addrs = dips.n, .addrs = dips.items });
-	addr_list_fini(&dips);
-	return code;
+	if (dips.n > 0)
+		TRY(api_query_more(
+			call, (struct query){ .kind = OBJECT_DIP, .by = QUERY_KEY, .n_addrs = dips.n, .addrs = dips.items }));
+	if (dips.n > 0 && with_former)
+		TRY(api_query_more(
+			call,
+			(struct query){ .kind = OBJECT_FORMER_DIP, .by = QUERY_DIP, .n_addrs = dips.n, .addrs = dips.items }));
+	return 0;
 }
 
 // Appends the blocks of up to `limit` DIPs from `from` on. The store must have no other DIPs yet.
@@ -130,8 +129,7 @@ static int add_blocks(struct api_call *call, const struct lease_filter *f, const
 	query.filter.has_block = true;
 	query.from.addr = *from;
 	query.limit = limit;
-	if (api_query_more(call, query) != 0)
-		return call->err.code;
+	TRY(api_query_more(call, query));
 	if (outside_append_blocks(&call->state, list) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = n; i < list->n; i++)
@@ -155,26 +153,24 @@ int snat_leases_list(struct api_call *call, json_t *args, json_t **ret_result)
 	if (cursor[0] != '\0' && !is_in_blocks &&
 	    ip_endpoint_parse(cursor, &f.which.from_vip, &f.from_port, &call->err) != 0)
 		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
-	if (read_filter(call, args, &f) != 0)
-		return call->err.code;
+	TRY(read_filter(call, args, &f));
 	const uint32_t limit = (uint32_t)json_get_number(args, "limit");
 	f.which.enough = limit != 0 ? limit + 1 : 0;
-	if (!is_in_blocks && get_leases(call, &f) != 0)
-		return call->err.code;
+	if (!is_in_blocks)
+		TRY(get_leases(call, &f));
 	if (limit != 0 && list->n > limit) {
 		ip_endpoint_format(&list->items[limit].vip, list->items[limit].first_port, next);
 	} else {
-		if (add_blocks(call, &f, &from_dip, f.which.enough) != 0)
-			return call->err.code;
+		TRY(add_blocks(call, &f, &from_dip, f.which.enough));
 		const struct query_cursor *rest = client_next_cursor(call->client);
 		if (limit != 0 && (list->n > limit || rest != nullptr))
 			ip_addr_format(list->n > limit ? &list->items[limit].dip : &rest->addr, next);
 	}
 	if (limit != 0 && list->n > limit)
 		list->n = limit;
-	if (get_holders(call, false) == 0)
-		*ret_result = page_make(make_leases(call), next);
-	return call->err.code;
+	TRY(get_holders(call, false));
+	*ret_result = page_make(make_leases(call), next);
+	return 0;
 }
 
 static int compare_granted(const void *a, const void *b)
@@ -184,7 +180,8 @@ static int compare_granted(const void *a, const void *b)
 	return x->granted_ms < y->granted_ms ? -1 : x->granted_ms > y->granted_ms;
 }
 
-// The VM that had the lease's DIP at that time, or at the lease's end for 0. NULL: it has the DIP still.
+// Returns the VM that had the lease's DIP at `at_ms`, or at the end of the lease if `at_ms` is 0. Returns null if that
+// VM still has the DIP.
 static const struct former_dip *find_former_holder(const struct store *state, const struct lease *lease, uint64_t at_ms)
 {
 	const uint64_t until_ms = at_ms != 0 ? at_ms + 1 : lease->ended_ms;
@@ -229,15 +226,14 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 	    (utc_parse_past(json_get_text(args, "at"), clock_ms(CLOCK_REALTIME), &f.which.at_ms, &why) != 0 ||
 	     f.which.at_ms == 0))
 		return api_refuse(call, "at: %s", why.text);
-	if (read_filter(call, args, &f) != 0)
-		return call->err.code;
+	TRY(read_filter(call, args, &f));
 	if (f.host != nullptr && !f.is_history)
 		return refuse_outside(call, f.host);
-	if (get_leases(call, &f) != 0)
-		return call->err.code;
+	TRY(get_leases(call, &f));
 	const struct time_spans uncertain = client_uncertain_times(call->client);
-	if ((f.host != nullptr && add_blocks(call, &f, &(struct ip_addr){}, 0) != 0) || get_holders(call, true) != 0)
-		return call->err.code;
+	if (f.host != nullptr)
+		TRY(add_blocks(call, &f, &(struct ip_addr){}, 0));
+	TRY(get_holders(call, true));
 	if (reply->leases.n > 0)
 		qsort(reply->leases.items, reply->leases.n, sizeof *reply->leases.items, compare_granted);
 	*ret_result = json_pack("{s:o, s:i, s:o, s:o, s:b, s:o}", "vip", json_from_addr(&f.which.vip), "port", f.which.port,
@@ -251,21 +247,21 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 	return 0;
 }
 
-// The leases are looked up first, so that the caller learns what has gone.
+// The leases are looked up first, so that the result can list the revoked leases.
 int snat_leases_revoke(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct lease_filter f = {};
 	const bool has_dip = json_given(args, "dip") != nullptr;
 	if ((json_given(args, "vip") != nullptr) == has_dip || (json_given(args, "port") != nullptr) == has_dip)
 		return api_refuse(call, "give either \"vip\" and \"port\", or \"dip\"");
-	if (read_filter(call, args, &f) != 0)
-		return call->err.code;
+	TRY(read_filter(call, args, &f));
 	if (f.host != nullptr)
 		return refuse_outside(call, f.host);
 	// The unspecified address would find all leases.
-	if (!ip_addr_is_unspecified(has_dip ? &f.which.dip : &f.which.vip) &&
-	    (get_leases(call, &f) != 0 || get_holders(call, false) != 0))
-		return call->err.code;
+	if (!ip_addr_is_unspecified(has_dip ? &f.which.dip : &f.which.vip)) {
+		TRY(get_leases(call, &f));
+		TRY(get_holders(call, false));
+	}
 	if (call->leases.leases.n == 0 && has_dip)
 		return error_set(&call->err, ERR_NOT_FOUND, "snat: %s holds no lease", json_get_text(args, "dip"));
 	if (call->leases.leases.n == 0)
@@ -273,8 +269,7 @@ int snat_leases_revoke(struct api_call *call, json_t *args, json_t **ret_result)
 		                 IP_ENDPOINT_TEXT(&f.which.vip, f.which.port));
 	struct snat_op op = { .kind = SNAT_REVOKE, .vip = f.which.vip, .first_port = f.which.port, .dip = f.which.dip };
 	struct submission s = { .ops = { .n = 1, .capacity = 1, .items = &op } };
-	if (api_submit(call, args, &s) != 0)
-		return call->err.code;
+	TRY(api_submit(call, args, &s));
 	*ret_result = submission_result(&s, "revoked",
 	                                json_pack("{s:n, s:o, s:i}", "result", "leases", make_leases(call), "quarantine_s",
 	                                          (int)call->state.settings.snat_quarantine_s));

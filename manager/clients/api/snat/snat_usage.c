@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "manager/clients/api/names/vip_find.h"
 
@@ -38,7 +39,7 @@ static uint32_t percent_of(uint32_t part, uint32_t whole)
 
 // ---- putting it together ----
 
-// NULL for a DIP that is not in the VIP's list, which is sorted.
+// Returns the row of a DIP, or null if the VIP's sorted SNAT list lacks the DIP.
 static struct dip_row *find_row(const struct snat_view *v, const struct ip_addr *dip)
 {
 	const struct ip_addr *found =
@@ -59,7 +60,8 @@ static void take_leases(struct snat_view *v, const struct leases_reply *leases)
 	}
 }
 
-// Only the host where the DIP is attached knows; another one may not have heard yet that it has gone.
+// Adds a host's figures to the rows of the DIPs that are attached to it. Another host may still report a DIP, because
+// it has not heard yet that the DIP has left.
 static void take_node(struct snat_view *v, const struct node_status *node)
 {
 	for (uint32_t i = 0; i < node->n_dips; i++) {
@@ -89,7 +91,7 @@ static void drop_unused_addresses(struct snat_view *v)
 	v->n_dips = n;
 }
 
-// What it shows is borrowed from the state, the leases and the nodes.
+// Makes a row for each SNAT DIP of the VIP. The view borrows from the state, the leases and the nodes.
 static int view_init(struct snat_view *v, const struct store *state, const struct vip_config *vip,
                      const struct leases_reply *leases, const struct node_list *nodes)
 {
@@ -181,13 +183,12 @@ static json_t *make_view(const struct snat_view *v)
 	                 (int)(v->n_dips + v->n_omitted), "note", make_note(v));
 }
 
-static int fetch(struct api_call *call, const struct vip_config *vip)
+static int fetch_leases_and_hosts(struct api_call *call, const struct vip_config *vip)
 {
 	struct ip_addr addr = vip->vip;
 	const struct traffic_ask of_vip = { .page = 1, .n_vips = 1, .vips = &addr };
-	if (client_get_leases(call->client, &(struct leases_request){ .vip = addr, .takes_runs = true }, &call->leases,
-	                      &call->err) != 0)
-		return call->err.code;
+	TRY(client_get_leases(call->client, &(struct leases_request){ .vip = addr, .takes_runs = true }, &call->leases,
+	                      &call->err));
 	return client_ask_hosts_of(call->client, &call->state, vip->snat.as_is ? of_vip : (struct traffic_ask){},
 	                           &call->nodes, &call->err);
 }
@@ -198,12 +199,10 @@ int snat_usage_run(struct api_call *call, json_t *args, json_t **ret_result)
 		json_given(args, "max_dips") != nullptr ? (uint32_t)json_get_number(args, "max_dips") : DIPS_DEFAULT;
 	struct found_vip found;
 	struct snat_view view;
-	if (vip_find(call, json_get_text(args, "vip"), WITH_DIPS, &found) != 0)
-		return call->err.code;
+	TRY(vip_find(call, json_get_text(args, "vip"), WITH_DIPS, &found));
 	if (found.config->n_snat_dips == 0)
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s has no snat list", json_get_text(args, "vip"));
-	if (fetch(call, found.config) != 0)
-		return call->err.code;
+	TRY(fetch_leases_and_hosts(call, found.config));
 	if (view_init(&view, &call->state, found.config, &call->leases, &call->nodes) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (view.n_dips > max_dips) {

@@ -1,3 +1,4 @@
+#include "common/base/scope.h"
 #include "manager/clients/api/tenants/tenants.h"
 
 #include "common/io/os/clock.h"
@@ -16,6 +17,11 @@ struct tenant_sums {
 	const struct store *state;
 	struct name_table tenants;
 };
+
+static void tenant_sums_fini(struct tenant_sums *sums)
+{
+	name_table_fini(&sums->tenants);
+}
 
 static void add_row(const struct traffic_row *row, const char *host, void *user)
 {
@@ -39,40 +45,34 @@ static json_t *make_rows(const struct name_table *tenants)
 	return rows;
 }
 
-// The VIPs of a page of tenants, with their DIPs.
+// Fetches the VIPs of a page of tenants, with their DIPs.
 static int get_page_of_vips(struct api_call *call, json_t *args, char ret_next[NAME_BYTES])
 {
-	json_t *page = nullptr;
-	int code = tenants_list(call, args, &page);
+	json_auto_t *page = nullptr;
+	TRY(tenants_list(call, args, &page));
 	const json_t *tenants = json_object_get(page, "items");
 	text_copy(ret_next, NAME_BYTES, json_get_text(page, "next"));
-	for (size_t i = 0; code == 0 && i < json_array_size(tenants); i++) {
+	for (size_t i = 0; i < json_array_size(tenants); i++) {
 		const json_t *row = json_array_get(tenants, i);
 		if (json_get_number(row, "vips") > 0)
-			code = api_query_more(call, query_name(OBJECT_VIP, QUERY_TENANT, json_get_text(row, "tenant"), WITH_DIPS));
+			TRY(api_query_more(call, query_name(OBJECT_VIP, QUERY_TENANT, json_get_text(row, "tenant"), WITH_DIPS)));
 	}
-	json_decref(page);
-	return code;
+	return 0;
 }
 
 static int sum_traffic(struct api_call *call, bool asks_all_hosts, const char *next, json_t **ret_result)
 {
-	struct tenant_sums sums = { .state = &call->state };
+	SCOPED(tenant_sums_fini) struct tenant_sums sums = { .state = &call->state };
 	struct traffic_reader reader = { .on_row = add_row, .user = &sums };
 	const uint64_t now_ms = clock_ms(CLOCK_REALTIME);
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < call->state.vips.n; i++)
+	for (uint32_t i = 0; i < call->state.vips.n; i++)
 		if (name_table_insert(&sums.tenants, store_vip(&call->state, i)->tenant, sizeof(struct tenant_sum)) == nullptr)
-			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0)
-		code = traffic_fetch_rows(call->client, asks_all_hosts ? nullptr : &call->state, &reader, &call->err);
-	if (code == 0) {
-		*ret_result = page_make(make_rows(&sums.tenants), next);
-		json_object_update_new(*ret_result, json_pack("{s:i, s:I}", "hosts_missing", (int)reader.n_silent, "sampled_ms",
-		                                              (json_int_t)now_ms));
-	}
-	name_table_fini(&sums.tenants);
-	return code;
+			return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	TRY(traffic_fetch_rows(call->client, asks_all_hosts ? nullptr : &call->state, &reader, &call->err));
+	*ret_result = page_make(make_rows(&sums.tenants), next);
+	json_object_update_new(
+		*ret_result, json_pack("{s:i, s:I}", "hosts_missing", (int)reader.n_silent, "sampled_ms", (json_int_t)now_ms));
+	return 0;
 }
 
 int tenants_sum_traffic(struct api_call *call, json_t *args, json_t **ret_result)
@@ -80,11 +80,12 @@ int tenants_sum_traffic(struct api_call *call, json_t *args, json_t **ret_result
 	char next[NAME_BYTES] = "";
 	const char *tenant = json_string_value(json_object_get(args, "tenant"));
 	const bool is_all = tenant == nullptr && json_get_number(args, "limit") == 0;
-	const int code = tenant != nullptr ? api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS))
-	                 : is_all          ? api_query(call, query_all(OBJECT_VIP, 0))
-	                                   : get_page_of_vips(call, args, next);
-	if (code != 0)
-		return code;
+	if (tenant != nullptr)
+		TRY(api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS)));
+	else if (is_all)
+		TRY(api_query(call, query_all(OBJECT_VIP, 0)));
+	else
+		TRY(get_page_of_vips(call, args, next));
 	if (tenant != nullptr && call->state.vips.n == 0)
 		return error_set(&call->err, ERR_NOT_FOUND, "tenant: \"%s\" has no VIPs", tenant);
 	return sum_traffic(call, is_all, next, ret_result);

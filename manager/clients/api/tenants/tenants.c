@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/api/plan/edit.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/audit/object_json.h"
@@ -22,7 +23,7 @@ static void put_share(json_t *row, const struct tenant_share *s)
 	json_object_set_new(row, "delayed", json_integer((json_int_t)s->delayed));
 }
 
-// The row of a tenant, which is made where there is none.
+// Returns the row of a tenant, and creates it if it is missing.
 static json_t *row_of(json_t *rows, const struct store *state, const char *tenant)
 {
 	json_t *row = json_object_get(rows, tenant);
@@ -59,7 +60,7 @@ static void add_share(const struct api_call *call, json_t *rows, const struct te
 		put_share(row_of(rows, &call->state, s->tenant), s);
 }
 
-// It goes on until the shares cover one row more than the page has.
+// Fetches the tenants' shares into the rows, until they cover one row more than the page has.
 static int add_shares(struct api_call *call, struct listing *l)
 {
 	struct message request = { .type = MESSAGE_SHARES_REQUEST, .shares_request = l->which };
@@ -68,8 +69,7 @@ static int add_shares(struct api_call *call, struct listing *l)
 	for (bool has_more = true; has_more;) {
 		struct message reply;
 		r->limit = r->limit < SHARES_PER_REPLY ? 2 * r->limit : 0;
-		if (client_request(call->client, &request, MESSAGE_SHARES_REPLY, &reply, &call->err) != 0)
-			return call->err.code;
+		TRY(client_request(call->client, &request, MESSAGE_SHARES_REPLY, &reply, &call->err));
 		for (uint32_t i = 0; i < reply.shares.n; i++) {
 			add_share(call, l->rows, &reply.shares.items[i]);
 			n_listed += json_object_get(l->rows, reply.shares.items[i].tenant) != nullptr;
@@ -102,11 +102,9 @@ static json_t *make_page(const struct listing *l)
 		if (query_text_is_in(l->which.text, name))
 			json_array_append(items, row);
 	}
-	json_t *cut = json_pack("{s:s, s:i}", "cursor", l->which.from, "limit",
-	                        l->which.limit != 0 ? (int)l->which.limit : INT32_MAX);
-	json_t *page = page_cut(items, cut, "tenant");
-	json_decref(cut);
-	return page;
+	json_auto_t *cut = json_pack("{s:s, s:i}", "cursor", l->which.from, "limit",
+	                             l->which.limit != 0 ? (int)l->which.limit : INT32_MAX);
+	return page_cut(items, cut, "tenant");
 }
 
 int tenants_list(struct api_call *call, json_t *args, json_t **ret_result)
@@ -119,11 +117,12 @@ int tenants_list(struct api_call *call, json_t *args, json_t **ret_result)
 	query_filter_set_text(l.which.text, sizeof l.which.text, json_get_text(args, "q"));
 	memcpy(quotas.filter.text, l.which.text, NAME_BYTES);
 	memcpy(quotas.from.name, l.which.from, NAME_BYTES);
-	l.rows = json_object();
-	if (api_query(call, quotas) == 0 && add_rows(call, &l) == 0)
-		*ret_result = make_page(&l);
-	json_decref(l.rows);
-	return call->err.code;
+	json_auto_t *rows = json_object();
+	l.rows = rows;
+	TRY(api_query(call, quotas));
+	TRY(add_rows(call, &l));
+	*ret_result = make_page(&l);
+	return 0;
 }
 
 static int get_quota(struct api_call *call, const char *tenant)
@@ -136,19 +135,19 @@ static int get_quota(struct api_call *call, const char *tenant)
 int tenants_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const char *tenant = json_get_text(args, "tenant");
-	struct listing l = { .which.limit = 1, .rows = json_object() };
+	json_auto_t *rows = json_object();
+	struct listing l = { .which.limit = 1, .rows = rows };
 	text_copy(l.which.from, NAME_BYTES, tenant);
-	if (get_quota(call, tenant) == 0 && add_rows(call, &l) == 0) {
-		*ret_result = json_incref(json_object_get(l.rows, tenant));
-		edit_set_etag(call, object_key_of_name(OBJECT_QUOTA, tenant));
-		if (*ret_result == nullptr)
-			error_set(&call->err, ERR_NOT_FOUND, "tenant: \"%s\" has no VIP, security group or quota", tenant);
-	}
-	json_decref(l.rows);
-	return call->err.code;
+	TRY(get_quota(call, tenant));
+	TRY(add_rows(call, &l));
+	*ret_result = json_incref(json_object_get(rows, tenant));
+	edit_set_etag(call, object_key_of_name(OBJECT_QUOTA, tenant));
+	if (*ret_result == nullptr)
+		return error_set(&call->err, ERR_NOT_FOUND, "tenant: \"%s\" has no VIP, security group or quota", tenant);
+	return 0;
 }
 
-// Returns whether there is a limit afterwards.
+// Reads the argument max_<what> into *limit if it is given. Returns true if a limit is set afterwards.
 static bool read_limit(const json_t *args, const char *what, uint32_t *limit)
 {
 	char name[NAME_BYTES];
@@ -161,8 +160,7 @@ static bool read_limit(const json_t *args, const char *what, uint32_t *limit)
 static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const char *tenant = json_get_text(args, "tenant");
-	if (get_quota(call, tenant) != 0)
-		return call->err.code;
+	TRY(get_quota(call, tenant));
 	const struct quota *old = store_lookup_quota(&call->state, tenant);
 	struct change change = { .key = object_key_of_name(OBJECT_QUOTA, tenant) };
 	change.quota = old != nullptr ? *old : (struct quota){};
@@ -173,8 +171,7 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++)
 		change.is_delete &= !read_limit(args, quota_kind_name(k), &change.quota.most[k]);
 	struct submission s = { .changes = { 1, 1, &change } };
-	if (edit_submit(call, args, change.key, &s) != 0)
-		return call->err.code;
+	TRY(edit_submit(call, args, change.key, &s));
 	*ret_result = submission_result(&s, "set", json_pack("{s:s}", "tenant", tenant));
 	return 0;
 }
