@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/value_text.h"
 #include "common/packet/headers.h"
@@ -20,7 +21,15 @@ struct review {
 	bool is_failed;
 };
 
-static bool has(const struct addr_list *set, const struct ip_addr *addr)
+static void review_fini(struct review *r)
+{
+	store_fini(&r->state);
+	addr_list_fini(&r->vips);
+	addr_list_fini(&r->groups);
+	addr_list_fini(&r->dips);
+}
+
+static bool set_has(const struct addr_list *set, const struct ip_addr *addr)
 {
 	return set->items != nullptr &&
 	       sorted_lookup(addr, set->items, set->n, sizeof *addr, ip_addr_compare_items) != nullptr;
@@ -51,12 +60,12 @@ static json_t *make_text(const struct vip_config *vip, const struct endpoint *e,
 static void evaluate_endpoint(const struct review *r, const struct vip_config *vip, const struct endpoint *e,
                               json_t *list)
 {
-	const bool is_concerned = has(&r->vips, &vip->vip);
+	const bool is_concerned = set_has(&r->vips, &vip->vip);
 	const struct endpoint_dip *first = nullptr;
-	json_t *dips = json_array();
+	json_auto_t *dips = json_array();
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct endpoint_dip *d = &e->dips[i];
-		if ((is_concerned || has(&r->dips, &d->dip)) && store_groups_block(&r->state, e, d)) {
+		if ((is_concerned || set_has(&r->dips, &d->dip)) && store_groups_block(&r->state, e, d)) {
 			first = first != nullptr ? first : d;
 			json_array_append_new(dips, json_from_addr(&d->dip));
 		}
@@ -69,24 +78,24 @@ static void evaluate_endpoint(const struct review *r, const struct vip_config *v
 		                                      (int)e->port, "dips", dips, "rule_names_vip_port", (int)names_vip_port,
 		                                      "text", make_text(vip, e, first, json_array_size(dips), names_vip_port)));
 	}
-	json_decref(dips);
 }
 
 // ---- fetching ----
 
-static void ask(struct review *r, struct query query)
+static void fetch_objects(struct review *r, struct query query)
 {
 	struct error err = {};
 	r->is_failed = r->is_failed || client_query_more(r->client, query, &r->state, &err) != 0;
 }
 
-static void add(struct review *r, struct addr_list *list, const struct ip_addr *addr)
+static void add_address(struct review *r, struct addr_list *list, const struct ip_addr *addr)
 {
 	r->is_failed |= addr_list_append(list, addr) != 0;
 }
 
-// False: the cluster has no group, so no DIP has one.
-static bool begin(struct review *r)
+// Starts the review's store with one security group. Returns false if the query fails, or if the cluster has no group,
+// in which case no DIP is blocked.
+static bool fetch_any_group(struct review *r)
 {
 	struct error err = {};
 	return client_query(r->client, (struct query){ .kind = OBJECT_GROUP, .limit = 1 }, &r->state, &err) == 0 &&
@@ -95,31 +104,31 @@ static bool begin(struct review *r)
 
 static void fetch_dips_of_vips(struct review *r)
 {
-	struct addr_list dips = {};
+	SCOPED(addr_list_fini) struct addr_list dips = {};
 	for (uint32_t i = 0; i < r->vips.n; i++) {
 		const struct vip_config *vip = store_lookup_vip(&r->state, &r->vips.items[i]);
 		for (uint32_t k = 0; vip != nullptr && k < vip->n_endpoints; k++)
 			for (uint32_t d = 0; d < vip->endpoints[k].n_dips; d++)
-				add(r, &dips, &vip->endpoints[k].dips[d].dip);
+				add_address(r, &dips, &vip->endpoints[k].dips[d].dip);
 	}
 	addr_list_make_set(&dips);
 	if (dips.n > 0)
-		ask(r, (struct query){
+		fetch_objects(
+			r, (struct query){
 				   .kind = OBJECT_DIP, .by = QUERY_KEY, .with = WITH_GROUPS, .n_addrs = dips.n, .addrs = dips.items });
-	addr_list_fini(&dips);
 }
 
 static void fetch_members(struct review *r)
 {
 	if (r->groups.n > SINGLE_QUERIES_MAX)
-		ask(r, query_all(OBJECT_DIP, WITH_GROUPS));
+		fetch_objects(r, query_all(OBJECT_DIP, WITH_GROUPS));
 	for (uint32_t i = 0; r->groups.n <= SINGLE_QUERIES_MAX && i < r->groups.n; i++)
-		ask(r, query_addr(OBJECT_DIP, QUERY_GROUP, &r->groups.items[i], WITH_GROUPS));
+		fetch_objects(r, query_addr(OBJECT_DIP, QUERY_GROUP, &r->groups.items[i], WITH_GROUPS));
 	for (uint32_t i = 0; i < r->state.policies.n; i++) {
 		const struct dip_policy *p = store_policy(&r->state, i);
 		for (uint32_t k = 0; k < p->n_groups; k++)
-			if (has(&r->groups, &p->groups[k]))
-				add(r, &r->dips, &p->dip);
+			if (set_has(&r->groups, &p->groups[k]))
+				add_address(r, &r->dips, &p->dip);
 	}
 	addr_list_make_set(&r->dips);
 }
@@ -128,27 +137,27 @@ static void fetch_vips_of_dips(struct review *r)
 {
 	if (r->dips.n <= SINGLE_QUERIES_MAX) {
 		for (uint32_t i = 0; i < r->dips.n; i++)
-			ask(r, query_addr(OBJECT_VIP, QUERY_DIP, &r->dips.items[i], 0));
+			fetch_objects(r, query_addr(OBJECT_VIP, QUERY_DIP, &r->dips.items[i], 0));
 		return;
 	}
 	const char *tenant = store_owner(&r->state, &r->dips.items[0]);
 	bool is_one_tenant = true;
 	for (uint32_t i = 1; is_one_tenant && i < r->dips.n; i++)
 		is_one_tenant = strcmp(store_owner(&r->state, &r->dips.items[i]), tenant) == 0;
-	ask(r, is_one_tenant ? query_name(OBJECT_VIP, QUERY_TENANT, tenant, 0) : query_all(OBJECT_VIP, 0));
+	fetch_objects(r, is_one_tenant ? query_name(OBJECT_VIP, QUERY_TENANT, tenant, 0) : query_all(OBJECT_VIP, 0));
 }
 
-// Later queries do not replace the object.
-static void assume(struct review *r, struct change change)
+// Applies a change to the review's store, and takes ownership of it. Later queries do not replace the changed object.
+static void assume_change(struct review *r, struct change change)
 {
 	r->is_failed =
 		r->is_failed || (!change.is_delete && change.owned == nullptr) || store_apply(&r->state, &change) != 0;
 	change_fini(&change);
 }
 
-static void finish(struct review *r, json_t *document)
+static void put_blocked_endpoints(struct review *r, json_t *document)
 {
-	json_t *list = json_array();
+	json_auto_t *list = json_array();
 	for (uint32_t i = 0; !r->is_failed && i < r->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&r->state, i);
 		for (uint32_t k = 0; k < vip->n_endpoints; k++)
@@ -156,61 +165,59 @@ static void finish(struct review *r, json_t *document)
 	}
 	if (json_array_size(list) > 0)
 		json_object_set(document, "blocked_endpoints", list);
-	json_decref(list);
-	store_fini(&r->state);
-	addr_list_fini(&r->vips);
-	addr_list_fini(&r->groups);
-	addr_list_fini(&r->dips);
 }
 
 void blocked_endpoints_add(struct client *c, struct object_key changed, json_t *document)
 {
-	struct review r = { .client = c };
-	r.is_failed = !begin(&r);
-	add(&r, changed.kind == OBJECT_VIP ? &r.vips : changed.kind == OBJECT_GROUP ? &r.groups : &r.dips, &changed.addr);
-	ask(&r, query_addr(changed.kind, QUERY_KEY, &changed.addr, WITH_DIPS | WITH_GROUPS));
+	SCOPED(review_fini) struct review r = { .client = c };
+	r.is_failed = !fetch_any_group(&r);
+	if (changed.kind == OBJECT_VIP)
+		add_address(&r, &r.vips, &changed.addr);
+	else
+		add_address(&r, changed.kind == OBJECT_GROUP ? &r.groups : &r.dips, &changed.addr);
+	fetch_objects(&r, query_addr(changed.kind, QUERY_KEY, &changed.addr, WITH_DIPS | WITH_GROUPS));
 	fetch_members(&r);
 	fetch_vips_of_dips(&r);
-	finish(&r, document);
+	put_blocked_endpoints(&r, document);
 }
 
 void blocked_endpoints_add_of_set(struct client *c, const struct config_set *set, const struct change_list *changes,
                                   json_t *document)
 {
-	struct review r = { .client = c };
-	r.is_failed = !begin(&r);
+	SCOPED(review_fini) struct review r = { .client = c };
+	r.is_failed = !fetch_any_group(&r);
 	for (uint32_t i = 0; !r.is_failed && i < set->n_vips; i++) {
 		const struct vip_config *vip = set->vips[i].config;
 		if (vip_is_unplaced(vip))
 			continue;
-		add(&r, &r.vips, &vip->vip);
-		assume(&r, (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip_config_clone(vip) });
+		add_address(&r, &r.vips, &vip->vip);
+		assume_change(&r, (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip_config_clone(vip) });
 	}
 	for (uint32_t i = 0; !r.is_failed && i < set->groups.groups.n; i++) {
 		const struct security_group *g = store_group(&set->groups, i);
-		add(&r, &r.groups, &g->id);
-		assume(&r, (struct change){ .key = object_key_of(OBJECT_GROUP, g), .group = security_group_clone(g) });
+		add_address(&r, &r.groups, &g->id);
+		assume_change(&r, (struct change){ .key = object_key_of(OBJECT_GROUP, g), .group = security_group_clone(g) });
 	}
 	fetch_dips_of_vips(&r);
 	fetch_members(&r);
 	fetch_vips_of_dips(&r);
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (changes->items[i].is_delete)
-			assume(&r, (struct change){ .key = changes->items[i].key, .is_delete = true });
-	finish(&r, document);
+			assume_change(&r, (struct change){ .key = changes->items[i].key, .is_delete = true });
+	put_blocked_endpoints(&r, document);
 }
 
 void blocked_endpoints_add_of_change(struct client *c, const struct change *change, json_t *document)
 {
-	struct review r = { .client = c };
+	SCOPED(review_fini) struct review r = { .client = c };
 	struct change copy;
 	if (change->is_delete || change_is_unplaced(change) || change_copy(change, &copy) != 0)
 		return;
-	r.is_failed = !begin(&r);
-	add(&r, change->key.kind == OBJECT_VIP ? &r.vips : &r.groups, &change->key.addr);
-	assume(&r, copy);
+	r.is_failed = !fetch_any_group(&r);
+	add_address(&r, change->key.kind == OBJECT_VIP ? &r.vips : &r.groups, &change->key.addr);
+	assume_change(&r, copy);
 	fetch_dips_of_vips(&r);
 	fetch_members(&r);
 	fetch_vips_of_dips(&r);
-	finish(&r, document);
+	put_blocked_endpoints(&r, document);
 }

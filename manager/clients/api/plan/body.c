@@ -29,10 +29,9 @@ void body_add_warnings(json_t *result, json_t *warnings)
 
 void body_warn(const struct record *record, const json_t *document, json_t *result)
 {
-	json_t *warnings = json_array();
+	json_auto_t *warnings = json_array();
 	fields_json_warn(record, document, "", warnings);
 	body_add_warnings(result, warnings);
-	json_decref(warnings);
 }
 
 void body_warn_of_omissions(const char *subject, const json_t *before, const json_t *after, const json_t *request,
@@ -80,10 +79,9 @@ void body_warn_of_losses(const char *subject, json_t *before, json_t *after, jso
 				prose_append(text, sizeof text, ", %s", label);
 		}
 	}
-	json_t *warnings =
+	json_auto_t *warnings =
 		text[0] != '\0' ? json_pack("[o]", json_sprintf("%s no longer lists %s", subject, text)) : nullptr;
 	body_add_warnings(result, warnings);
-	json_decref(warnings);
 	json_decref(before);
 	json_decref(after);
 }

@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/api/plan/blocked_endpoints.h"
 #include "manager/clients/api/plan/network_warnings.h"
 #include "manager/clients/api/plan/plan.h"
@@ -72,23 +73,19 @@ static json_t *make_plan(struct api_call *call, const struct store *after, const
 int dry_run_plan(struct api_call *call, const struct submission *s, uint32_t n_unchanged, bool is_accepted,
                  json_t **ret_plan)
 {
-	struct store after = {};
+	SCOPED(store_fini) struct store after = {};
 	const struct state_command command = { .time_ms = dry_run_clock_ms(),
 		                                   .terms.takes_over = is_accepted || s->terms.takes_over };
 	call->err = s->schema.refusal;
 	if (s->schema.to != 0)
 		call->state.schema = s->schema.to;
-	int code = call->err.code;
-	if (code == 0)
-		code = plan_apply_as(&call->state, &s->changes, command, &after, &call->err);
-	if (code == 0 && !is_accepted)
-		code = named_vips_check_room(&call->state, &s->changes, command.time_ms, &call->err);
-	if (code == 0) {
-		*ret_plan = make_plan(call, &after, s, n_unchanged);
-		code = *ret_plan != nullptr ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	}
-	store_fini(&after);
-	return code;
+	if (call->err.code != 0)
+		return call->err.code;
+	TRY(plan_apply_as(&call->state, &s->changes, command, &after, &call->err));
+	if (!is_accepted)
+		TRY(named_vips_check_room(&call->state, &s->changes, command.time_ms, &call->err));
+	*ret_plan = make_plan(call, &after, s, n_unchanged);
+	return *ret_plan != nullptr ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 }
 
 int dry_run_add_plan(struct api_call *call, const struct submission *s, json_t *result)
@@ -103,12 +100,11 @@ int dry_run_add_plan(struct api_call *call, const struct submission *s, json_t *
 		change.vip = &placed;
 	}
 	planned.changes = (struct change_list){ !s->is_unchanged, 1, &change };
-	if (api_query(call, query_addr(change.key.kind, QUERY_KEY, &change.key.addr, WITH_HISTORY)) != 0 ||
-	    config_fetch_effects(call->client, &planned.changes, &call->state, &call->err) != 0 ||
-	    config_fetch_members(call->client, &planned.changes, &call->state, &call->err) != 0 ||
-	    config_fetch_pools(call->client, &planned.changes, &call->state, &call->err) != 0 ||
-	    dry_run_plan(call, &planned, s->is_unchanged, true, &plan) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_addr(change.key.kind, QUERY_KEY, &change.key.addr, WITH_HISTORY)));
+	TRY(config_fetch_effects(call->client, &planned.changes, &call->state, &call->err));
+	TRY(config_fetch_members(call->client, &planned.changes, &call->state, &call->err));
+	TRY(config_fetch_pools(call->client, &planned.changes, &call->state, &call->err));
+	TRY(dry_run_plan(call, &planned, s->is_unchanged, true, &plan));
 	blocked_endpoints_add_of_change(call->client, &change, plan);
 	json_object_set_new(result, "plan", plan);
 	return 0;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/api/plan/edit.h"
 
 bool holder_fields_is_unknown_server(const struct store *muxes, const char *name)
@@ -24,8 +25,7 @@ int holder_fields_check(struct api_call *call, const json_t *args)
 		return 0;
 	if (edit_read_name(args, "prefer", name, &call->err) != 0)
 		return api_bad_request(call);
-	if (api_query(call, query_all(OBJECT_MUX, 0)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_all(OBJECT_MUX, 0)));
 	if (!holder_fields_is_unknown_server(&call->state, holder_fields_name(args, "prefer")))
 		return 0;
 	return api_refuse(call, "prefer: no server \"%s\" has a mux; `anantactl server list` lists them", name);

@@ -1,5 +1,6 @@
 #include "manager/clients/api/plan/network_warnings.h"
 
+#include "common/base/scope.h"
 #include "common/model/objects/covered.h"
 #include "common/model/value_text.h"
 #include "manager/clients/documents/network_json.h"
@@ -12,8 +13,9 @@ static const struct network_route *find_default_route(const struct network *n, b
 	return nullptr;
 }
 
-// The next hop itself needs a way out.
-static bool bypasses(const struct network *n, const struct network_route *route, const struct ip_addr *dip)
+// Returns true if the DIP is a member other than the route's next hop. The next hop is exempt, because it needs a way
+// out itself.
+static bool bypasses_route(const struct network *n, const struct network_route *route, const struct ip_addr *dip)
 {
 	struct ip_addr address;
 	return network_to_address(n, dip, &address) && !ip_addr_equal(&address, &route->via);
@@ -22,9 +24,9 @@ static bool bypasses(const struct network *n, const struct network_route *route,
 static bool has_bypass(const struct network *n, const struct network_route *route, const struct vip_config *vip)
 {
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
-		if (bypasses(n, route, &vip->snat_dips[i]))
+		if (bypasses_route(n, route, &vip->snat_dips[i]))
 			return true;
-	return bypasses(n, route, &vip->vm.dip);
+	return bypasses_route(n, route, &vip->vm.dip);
 }
 
 static json_t *describe_bypass(const char *field, const char *members, const struct network_route *route)
@@ -56,7 +58,7 @@ static void warn_of_ways_out(struct client *c, const struct network *n, const st
                              json_t *warnings)
 {
 	char members[64 + IP_ADDR_TEXT_BYTES];
-	struct store state = {};
+	SCOPED(store_fini) struct store state = {};
 	struct error err = {};
 	if (n->has_outside)
 		json_array_append_new(warnings, describe_bypass("outside", "members on a host with an outside address", route));
@@ -69,21 +71,21 @@ static void warn_of_ways_out(struct client *c, const struct network *n, const st
 		if (ip_addr_is_same_family(&vip->vip, &route->via) && has_bypass(stored, route, vip))
 			json_array_append_new(warnings, describe_bypass("routes", members, route));
 	}
-	store_fini(&state);
 }
 
-// False also if the caller may not see the nodes.
+// Returns true if the servers of the segment cannot recognise each other's frames. Returns false if the caller may not
+// see the nodes.
 static bool lacks_border(struct client *c, const struct cluster_settings *settings)
 {
-	struct store state = {};
+	SCOPED(store_fini) struct store state = {};
 	struct error err = {};
 	bool is_complete;
-	const bool is_known = client_query_aside(c, query_all(OBJECT_MUX, 0), &state, &is_complete, &err) == 0 &&
-	                      client_query_aside(c, query_all(OBJECT_HOST, 0), &state, &is_complete, &err) == 0;
+	if (client_query_aside(c, query_all(OBJECT_MUX, 0), &state, &is_complete, &err) != 0)
+		return false;
+	if (client_query_aside(c, query_all(OBJECT_HOST, 0), &state, &is_complete, &err) != 0)
+		return false;
 	state.settings = *settings;
-	const bool is_open = is_known && !store_has_segment_border(&state);
-	store_fini(&state);
-	return is_open;
+	return !store_has_segment_border(&state);
 }
 
 static bool is_on_segment(const struct cluster_settings *s)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/prose.h"
+#include "common/base/scope.h"
 #include "common/model/objects/announced.h"
 #include "manager/audit/object_json.h"
 #include "manager/clients/api/facts/gap_view.h"
@@ -34,7 +35,7 @@ static void warn_of_lost_fields(const json_t *changes, json_t *warnings)
 	}
 }
 
-// They are no error, since a mux may join later.
+// Warns of each unknown mux that the pool names. Such a name is not an error, since the mux may join later.
 static void warn_of_unknown_muxes(const struct store *site, const struct pool *pool, json_t *warnings)
 {
 	for (uint32_t i = 0; pool != nullptr && i < pool->n_advertisements; i++) {
@@ -71,15 +72,12 @@ static bool may_change_announcing(const struct pool *old, const struct pool *nex
 // Fills a store with the settings and this pool alone, which is all that a prediction for its VIPs reads.
 static int make_side(const struct store *site, const struct pool *pool, struct store *ret_side)
 {
-	struct change copy = {};
+	SCOPED(change_fini) struct change copy = {};
 	ret_side->settings = site->settings;
 	if (pool == nullptr)
 		return 0;
-	int code = change_copy(&(struct change){ object_key_of(OBJECT_POOL, pool), .pool = (struct pool *)pool }, &copy);
-	if (code == 0)
-		code = store_apply(ret_side, &copy);
-	change_fini(&copy);
-	return code;
+	TRY(change_copy(&(struct change){ object_key_of(OBJECT_POOL, pool), .pool = (struct pool *)pool }, &copy));
+	return store_apply(ret_side, &copy);
 }
 
 // Returns true if clients would reach the VIP. *ret_gaps says why not.
@@ -103,20 +101,20 @@ static bool is_reached(const struct node_list *muxes, const struct store *side, 
 	return !is_known;
 }
 
-static void list_cut_off(const struct store *site, const struct node_list *muxes, const struct store sides[2],
-                         json_t *list)
+static void list_cut_off(const struct store *site, const struct node_list *muxes, const struct store *before,
+                         const struct store *after, json_t *list)
 {
 	struct announce_gaps gaps;
 	for (uint32_t i = 0; i < site->vips.n; i++) {
 		const struct vip_config *vip = store_vip(site, i);
 		if (vip->vm.is_direct ||
-		    (announced_pool_of(&sides[0], vip) == nullptr && announced_pool_of(&sides[1], vip) == nullptr))
+		    (announced_pool_of(before, vip) == nullptr && announced_pool_of(after, vip) == nullptr))
 			continue;
-		if (!is_reached(muxes, &sides[0], vip, &gaps) || is_reached(muxes, &sides[1], vip, &gaps))
+		if (!is_reached(muxes, before, vip, &gaps) || is_reached(muxes, after, vip, &gaps))
 			continue;
 		json_array_append_new(list, json_pack("{s:o, s:s, s:s*, s:s}", "vip", json_from_addr(&vip->vip), "tenant",
 		                                      vip->tenant, "name", vip->name[0] != '\0' ? vip->name : nullptr, "cause",
-		                                      GAP_VIEW_EXPLAIN_TEXT(muxes, &sides[1], &vip->vip, gaps)));
+		                                      GAP_VIEW_EXPLAIN_TEXT(muxes, after, &vip->vip, gaps)));
 	}
 }
 
@@ -124,20 +122,16 @@ static int find_cut_off(struct client *c, struct store *site, const struct pool 
                         json_t *list, struct error *err)
 {
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
-	struct node_list muxes = {};
-	struct store sides[2] = {};
-	int code =
-		client_query_more(c, query_all(OBJECT_VIP, 0), site, err); // a VIP need not name the pool that it lies in
-	if (code == 0 && site->vips.n > 0)
-		code = client_list_nodes(c, &which, &muxes, err);
-	if (code == 0 && (make_side(site, old, &sides[0]) != 0 || make_side(site, next, &sides[1]) != 0))
-		code = error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0)
-		list_cut_off(site, &muxes, sides, list);
-	node_list_fini(&muxes);
-	store_fini(&sides[0]);
-	store_fini(&sides[1]);
-	return code;
+	SCOPED(node_list_fini) struct node_list muxes = {};
+	SCOPED(store_fini) struct store before = {};
+	SCOPED(store_fini) struct store after = {};
+	TRY(client_query_more(c, query_all(OBJECT_VIP, 0), site, err)); // a VIP need not name the pool that it lies in
+	if (site->vips.n > 0)
+		TRY(client_list_nodes(c, &which, &muxes, err));
+	if (make_side(site, old, &before) != 0 || make_side(site, next, &after) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	list_cut_off(site, &muxes, &before, &after, list);
+	return 0;
 }
 
 static void warn_of_cut_off(const json_t *list, json_t *warnings)
@@ -169,14 +163,12 @@ static json_t *make_body(const struct pool *pool)
 json_t *pool_effects_plan(struct client *c, const struct pool *old, const struct pool *next)
 {
 	struct error err = {};
-	struct store site = {};
-	json_t *from = make_body(old);
-	json_t *to = make_body(next);
+	SCOPED(store_fini) struct store site = {};
+	json_auto_t *from = make_body(old);
+	json_auto_t *to = make_body(next);
 	json_t *fields = document_diff(from, to);
 	json_t *cut_off = json_array();
 	json_t *warnings = json_array();
-	json_decref(from);
-	json_decref(to);
 	int code = client_query(c, query_all(OBJECT_CLUSTER, 0), &site, &err);
 	if (code == 0)
 		code = client_query_more(c, query_all(OBJECT_MUX, 0), &site, &err);
@@ -189,7 +181,6 @@ json_t *pool_effects_plan(struct client *c, const struct pool *old, const struct
 		warn_of_unknown_muxes(&site, next, warnings);
 	else
 		json_array_append_new(warnings, json_sprintf("the effect on its VIPs is not known: %s", err.text));
-	store_fini(&site);
 	const char *action = next != nullptr ? "change" : "delete";
 	return json_pack("{s:s, s:s, s:o, s:o, s:o}", "pool", (next != nullptr ? next : old)->name, "action",
 	                 old == nullptr ? "create" : action, "fields", fields, "cut_off", cut_off, "warnings", warnings);

@@ -1,6 +1,7 @@
 #include "manager/clients/api/plan/schema_step.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/objects/feature.h"
 #include "common/model/schema.h"
 #include "manager/clients/rpc/cluster_view.h"
@@ -34,35 +35,36 @@ static const struct cluster_reply *find_oldest(const struct cluster_view *v, str
 	return oldest;
 }
 
-// For memory_free. NULL: see *err.
-static struct cluster_view *ask(const struct client_config *managers, struct error *err)
+// Asks all managers. Returns their answers, which the caller frees with memory_free, or null with the reason in *err.
+static struct cluster_view *fetch_cluster_view(const struct client_config *managers, struct error *err)
 {
-	struct cluster_view *view = memory_array(1, sizeof *view);
-	const int code =
-		view != nullptr ? cluster_view_ask(managers, false, view, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0)
-		return view;
-	memory_free(view);
-	return nullptr;
+	SCOPED_MEMORY struct cluster_view *view = memory_array(1, sizeof *view);
+	if (view == nullptr) {
+		error_set(err, ERR_NO_MEMORY, "out of memory");
+		return nullptr;
+	}
+	return cluster_view_ask(managers, false, view, err) == 0 ? TAKE(view) : nullptr;
 }
 
 int schema_step_up_to(const struct client_config *managers, uint32_t most, struct schema_step *ret_step,
                       struct error *err)
 {
-	struct cluster_view *view = ask(managers, err);
+	SCOPED_MEMORY struct cluster_view *view = fetch_cluster_view(managers, err);
 	if (view == nullptr)
 		return err->code;
 	*ret_step = (struct schema_step){ .from = schema_of_state(view) };
-	const struct cluster_reply *oldest = ret_step->from < most ? find_oldest(view, err) : nullptr;
-	const int code = ret_step->from < most && oldest == nullptr ? (int)err->code : 0;
-	if (oldest != nullptr && schema_known(oldest) > ret_step->from)
+	if (ret_step->from >= most)
+		return 0;
+	const struct cluster_reply *oldest = find_oldest(view, err);
+	if (oldest == nullptr)
+		return err->code;
+	if (schema_known(oldest) > ret_step->from)
 		ret_step->to = schema_known(oldest) < most ? schema_known(oldest) : most;
-	memory_free(view);
-	return code;
+	return 0;
 }
 
-static int judge(const struct cluster_view *view, const struct change_list *changes, struct schema_step *step,
-                 struct error *err)
+static int evaluate_step(const struct cluster_view *view, const struct change_list *changes, struct schema_step *step,
+                         struct error *err)
 {
 	const struct feature_row *feature = feature_newest(changes);
 	const uint32_t needed = feature->schema;
@@ -96,10 +98,10 @@ int schema_step_find(const struct client_config *managers, const struct change_l
 	*ret_step = (struct schema_step){};
 	if (feature_newest(changes)->schema <= SCHEMA_OLDEST)
 		return 0;
-	struct cluster_view *view = ask(managers, err);
-	const int code = view != nullptr ? judge(view, changes, ret_step, err) : (int)err->code;
-	memory_free(view);
-	return code;
+	SCOPED_MEMORY struct cluster_view *view = fetch_cluster_view(managers, err);
+	if (view == nullptr)
+		return err->code;
+	return evaluate_step(view, changes, ret_step, err);
 }
 
 int schema_step_from(uint32_t present, const struct client_config *managers, const struct change_list *changes,

@@ -1,5 +1,6 @@
 #include "manager/clients/api/plan/submit.h"
 
+#include "common/base/scope.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/rpc/transaction.h"
 
@@ -7,13 +8,11 @@ static bool may_raise(const struct client_config *managers, const struct submiss
 {
 	if (s->schema.to == 0 || s->terms.is_dry_run || managers->confirm_raise == nullptr)
 		return true;
-	json_t *step = schema_step_make(&s->schema);
-	const bool is_confirmed = managers->confirm_raise(json_get_text(step, "text"), managers->user);
-	json_decref(step);
-	return is_confirmed;
+	json_auto_t *step = schema_step_make(&s->schema);
+	return managers->confirm_raise(json_get_text(step, "text"), managers->user);
 }
 
-// No client raises the schema anywhere else.
+// Sends the command once. This is the only place where a client raises the schema.
 static int send_once(struct api_call *call, struct submission *s)
 {
 	struct message m = { .type = MESSAGE_COMMAND_REQUEST, .changes = s->changes, .ops = s->ops, .terms = s->terms };
@@ -25,8 +24,7 @@ static int send_once(struct api_call *call, struct submission *s)
 		m.terms.schema = s->schema.to;
 	if (s->ops.n == 0 && !s->wants_members)
 		return transaction_submit(call->client, &s->changes, &m.terms, &s->version, &s->is_unchanged, &call->err);
-	if (client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err));
 	s->version = reply.version;
 	s->is_unchanged = reply.is_unchanged;
 	memcpy(s->members, reply.members, sizeof s->members);
@@ -37,15 +35,15 @@ static int send_raising(struct api_call *call, struct submission *s)
 {
 	struct error err = {};
 	if (schema_step_find(call->managers, &s->changes, &s->schema, &err) != 0)
-		call->err = err;
-	else if (s->schema.refusal.code != 0)
-		call->err = s->schema.refusal;
-	else if (s->schema.to != 0)
-		return send_once(call, s);
-	return call->err.code;
+		return error_copy(&call->err, &err);
+	if (s->schema.refusal.code != 0)
+		return error_copy(&call->err, &s->schema.refusal);
+	if (s->schema.to == 0) // no higher schema would help, so the leader's refusal stands
+		return call->err.code;
+	return send_once(call, s);
 }
 
-// A VIP that has such a name already keeps it.
+// Refuses new VIP names that are not safe in URLs behind a proxy. A VIP that already has such a name keeps it.
 static int check_new_names(struct api_call *call, const struct change_list *changes)
 {
 	for (uint32_t i = 0; call->is_behind_proxy && i < changes->n; i++) {
@@ -53,8 +51,7 @@ static int check_new_names(struct api_call *call, const struct change_list *chan
 		bool exists = false;
 		if (c->key.kind != OBJECT_VIP || c->is_delete || vip_name_is_safe_in_urls(c->vip->name))
 			continue;
-		if (vip_find_name(call, c->vip->name, c->vip->tenant, &exists) != 0)
-			return call->err.code;
+		TRY(vip_find_name(call, c->vip->name, c->vip->tenant, &exists));
 		if (!exists)
 			return error_set(&call->err, ERR_INVALID,
 			                 "name: behind a proxy, the URL of \"%s\" could lead to another object; " VIP_NAME_URL_RULE,
@@ -67,8 +64,7 @@ static int check_new_names(struct api_call *call, const struct change_list *chan
 int api_submit(struct api_call *call, const json_t *args, struct submission *s)
 {
 	s->terms.is_dry_run = s->terms.is_dry_run || json_get_flag(args, "dry_run");
-	if (check_new_names(call, &s->changes) != 0)
-		return call->err.code;
+	TRY(check_new_names(call, &s->changes));
 	if (s->schema.refusal.code != 0) // a leader that lacks the feature would store its fields without effect
 		return error_copy(&call->err, &s->schema.refusal);
 	int code = send_once(call, s);

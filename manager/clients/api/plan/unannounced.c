@@ -1,5 +1,6 @@
 #include "manager/clients/api/plan/unannounced.h"
 
+#include "common/base/scope.h"
 #include "common/model/objects/announced.h"
 #include "common/model/routes/overlap.h"
 #include "common/model/routes/takeover.h"
@@ -30,7 +31,8 @@ static void fetch_muxes(struct review *r)
 	r->has_objects = true;
 }
 
-// Could it be anything but a routed VIP on a site that has routing? A mux's subnet is taken to be at most a /16 or a /64.
+// Returns true unless the VIP is certainly a routed VIP on a site that has routing. A mux's subnet is assumed to be at
+// most a /16 or a /64.
 static bool is_doubtful(struct review *r, const struct vip_config *vip)
 {
 	const struct ip_prefix near = { .addr = vip->vip, .bits = ip_addr_is_v4(&vip->vip) ? 16 : 64 };
@@ -56,7 +58,8 @@ static void ask_muxes(struct review *r)
 	r->has_asked = true;
 }
 
-// Sessions come and go, so only missing means count. A mux that does not answer may have BGP.
+// Warns if the muxes lack the means to announce the VIP. BGP sessions come and go, so their state does not count. A mux
+// that does not answer may have BGP.
 static void warn_of_gaps(const struct review *r, const struct vip_config *vip, json_t *sentences)
 {
 	struct announce_gaps gaps = ANNOUNCE_GAPS_OF_NO_MUX;
@@ -136,7 +139,8 @@ static void warn_of_bound_services(const struct node_status *mux, const struct v
 		                                   mux->name, ip_addr_format(&vip->vip, shared)));
 }
 
-// A mux lists only its first addresses.
+// Returns true if the server may have the VIP's address although the mux does not list it. A mux lists only its first
+// addresses.
 static bool may_hide_overlap(const struct announce_status *a, const struct vip_config *vip, bool is_on_segment)
 {
 	if (a->n_uplink_addrs == ANNOUNCE_ADDRS_MAX && overlap_exists(vip, is_on_segment, true))
@@ -249,7 +253,7 @@ static void fetch_pools(struct review *r, const struct change_list *changes)
 		(void)!defaults_fetch_pools(r->client, &r->after, &(struct error){});
 }
 
-// { VIP: [sentence, ..], .. }
+// Returns an object that maps the address of each changed VIP to a list of warnings.
 static json_t *find_problems(struct client *c, const struct store *before, const struct change_list *changes,
                              bool is_thorough)
 {
@@ -279,32 +283,29 @@ json_t *unannounced_find_for_plan(struct client *c, const struct store *before, 
 
 void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes, json_t *warnings)
 {
-	json_t *problems = warnings != nullptr ? find_problems(c, before, changes, false) : nullptr;
+	json_auto_t *problems = warnings != nullptr ? find_problems(c, before, changes, false) : nullptr;
 	for (void *at = json_object_iter(problems); at != nullptr; at = json_object_iter_next(problems, at)) {
 		const json_t *sentences = json_object_iter_value(at);
 		for (size_t i = 0; i < json_array_size(sentences); i++)
 			json_array_append_new(warnings, json_sprintf("%s: %s", json_object_iter_key(at),
 			                                             json_string_value(json_array_get(sentences, i))));
 	}
-	json_decref(problems);
 }
 
 int unannounced_check_settings(struct client *c, const struct cluster_settings *before,
                                const struct cluster_settings *after, struct error *err)
 {
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
-	struct node_list muxes = {};
+	SCOPED(node_list_fini) struct node_list muxes = {};
 	uint32_t n_known = 0;
 	uint32_t n_unable = 0;
 	if (!before->announces_on_segment || after->announces_on_segment)
 		return 0;
-	if (client_list_nodes(c, &which, &muxes, err) != 0)
-		return err->code;
+	TRY(client_list_nodes(c, &which, &muxes, err));
 	for (uint32_t i = 0; i < muxes.n; i++) {
 		n_known += muxes.items[i].announce.routing != ROUTING_UNKNOWN;
 		n_unable += muxes.items[i].announce.routing == ROUTING_NONE;
 	}
-	node_list_fini(&muxes);
 	if (n_unable < n_known || n_known == 0)
 		return 0;
 	return error_set(

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/scope.h"
 #include "common/tls/person.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
@@ -45,28 +46,26 @@ int versions_page(struct api_call *call, const json_t *args, json_t *items, json
 
 int versions_find(struct client *c, const struct ip_addr *id, uint64_t at, uint64_t *ret_version, struct error *err)
 {
-	struct vip_version_list list = {};
+	SCOPED(vip_version_list_fini) struct vip_version_list list = {};
 	struct error why = {};
 	if (client_get_versions(c, id, 0, &list, &why) != 0 && why.code != ERR_NOT_FOUND)
 		return error_copy(err, &why);
 	*ret_version = 0;
 	for (uint32_t i = 0; i < list.n && list.items[i].version <= at; i++)
 		*ret_version = list.items[i].is_delete ? 0 : list.items[i].version;
-	vip_version_list_fini(&list);
 	return 0;
 }
 
 int versions_get(struct client *c, const struct ip_addr *id, uint64_t version, struct vip_version *ret_version,
                  struct error *err)
 {
-	struct vip_version_list list = {};
-	int code = version != 0 ? client_get_versions(c, id, version, &list, err) : 0;
-	if (code == 0 && list.n == 0)
-		code = error_set(err, ERR_NOT_FOUND, "version: versions start at 1");
-	else if (code == 0)
-		*ret_version = list.items[--list.n];
-	vip_version_list_fini(&list);
-	return code;
+	SCOPED(vip_version_list_fini) struct vip_version_list list = {};
+	if (version != 0)
+		TRY(client_get_versions(c, id, version, &list, err));
+	if (list.n == 0)
+		return error_set(err, ERR_NOT_FOUND, "version: versions start at 1");
+	*ret_version = list.items[--list.n];
+	return 0;
 }
 
 void versions_set_etag(struct api_call *call, const struct ip_addr *id, const struct submission *s)
@@ -81,7 +80,7 @@ void versions_set_etag(struct api_call *call, const struct ip_addr *id, const st
 enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id, const struct submission *s,
                                      uint64_t read_version, bool existed)
 {
-	struct vip_version_list list = {};
+	SCOPED(vip_version_list_fini) struct vip_version_list list = {};
 	enum put_effect effect = existed ? PUT_CHANGED : PUT_CREATED;
 	if (s->is_unchanged)
 		return PUT_UNCHANGED;
@@ -97,6 +96,5 @@ enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id,
 		if (n_earlier == list.n || list.items[n_earlier].version != s->version)
 			effect = PUT_UNCHANGED;
 	}
-	vip_version_list_fini(&list);
 	return effect;
 }

@@ -4,6 +4,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/documents/document_schema.h"
 #include "manager/clients/api/table/operations.h"
 #include "manager/clients/api/table/shape_schema.h"
@@ -49,8 +50,8 @@ struct writer {
 	struct error *err;
 };
 
-// The member of an object. If it is missing, `make` gives it.
-static json_t *member(json_t *object, const char *key, json_t *(*make)(void))
+// Returns a member of an object. If the member is missing, it is first created with `make`.
+static json_t *ensure_member(json_t *object, const char *key, json_t *(*make)(void))
 {
 	if (json_object_get(object, key) == nullptr)
 		json_object_set_new(object, key, make());
@@ -81,7 +82,7 @@ static json_t *make_argument_schema(const struct writer *w, const struct argumen
 static void add_parameter(json_t *described, const char *name, const char *in, const char *text, bool is_required,
                           json_t *schema)
 {
-	json_array_append_new(member(described, "parameters", json_array),
+	json_array_append_new(ensure_member(described, "parameters", json_array),
 	                      json_pack("{s:s, s:s, s:s*, s:b, s:o}", "name", name, "in", in, "description", text,
 	                                "required", is_required, "schema", schema));
 }
@@ -94,9 +95,9 @@ static void add_header(json_t *described, const char *name, const char *text)
 static void add_body_field(json_t *body, const struct argument *a, json_t *schema)
 {
 	json_object_set_new(schema, "description", json_string(a->text));
-	json_object_set_new(member(body, "properties", json_object), a->name, schema);
+	json_object_set_new(ensure_member(body, "properties", json_object), a->name, schema);
 	if (a->is_required)
-		json_array_append_new(member(body, "required", json_array), json_string(a->name));
+		json_array_append_new(ensure_member(body, "required", json_array), json_string(a->name));
 }
 
 static void set_body(json_t *described, const char *text, bool is_required, json_t *schema)
@@ -108,7 +109,7 @@ static void set_body(json_t *described, const char *text, bool is_required, json
 
 static void add_arguments(const struct writer *w, const struct operation *op, json_t *described)
 {
-	json_t *body = json_pack("{s:s}", "type", "object");
+	json_auto_t *body = json_pack("{s:s}", "type", "object");
 	for (const struct argument *a = op->arguments; a != nullptr && a->name != nullptr; a++) {
 		switch (a->place) {
 		case IN_QUERY:
@@ -132,7 +133,6 @@ static void add_arguments(const struct writer *w, const struct operation *op, js
 		add_header(described, "If-None-Match", "Get 304 and no body if the object still has this ETag.");
 	if (op->is_stream)
 		add_header(described, "Last-Event-ID", "Resume a stream after this event.");
-	json_decref(body);
 }
 
 // ---- answers ----
@@ -186,7 +186,7 @@ static void add_operations(const struct writer *w, const struct api_area *area, 
 		if (op->needs_no_token)
 			json_object_set_new(described, "security", json_array());
 		json_object_set_new(described, "responses", make_responses(w, op));
-		json_object_set_new(member(paths, op->path, json_object), method, described);
+		json_object_set_new(ensure_member(paths, op->path, json_object), method, described);
 		if (w->err->code != 0)
 			error_prefix(w->err, "operation %s: ", op->name);
 	}
@@ -227,9 +227,10 @@ static json_t *make_frame(json_t *schemas)
 
 int openapi_make(json_t **ret_description, struct error *err)
 {
-	json_t *schemas = document_schemas();
-	json_t *description = make_frame(schemas);
-	const struct writer w = { .names = json_copy(schemas), .err = err };
+	json_auto_t *schemas = document_schemas();
+	json_auto_t *description = make_frame(schemas);
+	json_auto_t *names = json_copy(schemas);
+	const struct writer w = { .names = names, .err = err };
 	name_shapes(&w, common_shapes);
 	for (const struct api_area *const *area = api_areas; *area != nullptr; area++)
 		name_shapes(&w, (*area)->shapes);
@@ -240,13 +241,9 @@ int openapi_make(json_t **ret_description, struct error *err)
 		add_shapes(&w, (*area)->shapes, schemas);
 		add_operations(&w, *area, json_object_get(description, "paths"));
 	}
-	json_decref(w.names);
-	json_decref(schemas);
 	if (description == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (err->code == 0)
-		*ret_description = description;
-	else
-		json_decref(description);
+		*ret_description = TAKE(description);
 	return err->code;
 }

@@ -4,9 +4,10 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 
-// After the first failure it stands at an end, so all loops stop.
+// After the first failure, `at` points to an empty text, so all loops stop.
 struct parser {
 	const char *at;
 	const json_t *names;
@@ -16,14 +17,14 @@ struct parser {
 
 static json_t *read_shape(struct parser *p);
 
-static void fail(struct parser *p, const char *problem, const char *what)
+static void fail_parse(struct parser *p, const char *problem, const char *what)
 {
 	if (p->err->code == 0)
 		error_set(p->err, ERR_INVALID, "%s %s before \"%.30s\"", problem, what, p->at);
 	p->at = "";
 }
 
-static bool skip(struct parser *p, const char *token)
+static bool skip_token(struct parser *p, const char *token)
 {
 	p->at += strspn(p->at, " \n");
 	const bool is_there = strncmp(p->at, token, strlen(token)) == 0;
@@ -31,31 +32,31 @@ static bool skip(struct parser *p, const char *token)
 	return is_there;
 }
 
-static void expect(struct parser *p, const char *token)
+static void expect_token(struct parser *p, const char *token)
 {
-	if (!skip(p, token))
-		fail(p, "expected", token);
+	if (!skip_token(p, token))
+		fail_parse(p, "expected", token);
 }
 
 static void read_name(struct parser *p, char name[NAME_BYTES])
 {
 	size_t n = 0;
-	(void)skip(p, "");
+	(void)skip_token(p, "");
 	while (n < NAME_BYTES - 1 && (isalnum((unsigned char)*p->at) || *p->at == '_' || *p->at == '-'))
 		name[n++] = *p->at++;
 	name[n] = '\0';
 	if (n == 0)
-		fail(p, "expected", "a name");
+		fail_parse(p, "expected", "a name");
 }
 
-// The text up to `closer`. Parentheses nest.
+// Returns the text up to `closer`, and skips the closer. Parentheses may nest.
 static json_t *read_until(struct parser *p, const char *closer)
 {
 	const char *first = p->at;
 	for (int n_open = 0; *p->at != '\0' && (*p->at != *closer || n_open > 0); p->at++)
 		n_open += (*p->at == '(') - (*p->at == ')');
 	json_t *text = json_stringn(first, (size_t)(p->at - first));
-	expect(p, closer);
+	expect_token(p, closer);
 	return text;
 }
 
@@ -74,24 +75,24 @@ static void set_required(json_t *object, const char *name, bool is_required)
 		json_array_append_new(required, json_string(name));
 }
 
-// The fields are copied, because many generators of clients handle allOf badly.
+// Reads the name after `...`, and copies the fields of that shape into the object. They are copied because many
+// generators of clients handle allOf badly.
 static void read_spread(struct parser *p, json_t *object)
 {
 	char name[NAME_BYTES];
 	read_name(p, name);
 	json_t *named = json_object_get(p->names, name);
 	struct parser inner = { json_string_value(named), p->names, p->depth, p->err };
-	json_t *other = inner.at != nullptr ? read_shape(&inner) : json_incref(named);
+	json_auto_t *other = inner.at != nullptr ? read_shape(&inner) : json_incref(named);
 	if (json_object_update(json_object_get(object, "properties"), json_object_get(other, "properties")) != 0 ||
 	    p->err->code != 0)
-		fail(p, "no object is called", name);
+		fail_parse(p, "no object is called", name);
 	const json_t *required = json_object_get(other, "required");
 	for (size_t i = 0; i < json_array_size(required); i++)
 		set_required(object, json_string_value(json_array_get(required, i)), true);
-	json_decref(other);
 }
 
-// private_show_json adds these behind every field `dip`.
+// Adds the fields that private_show_json puts behind every field `dip`.
 static void add_private_address(struct parser *p, json_t *object)
 {
 	static const char *const fields[][2] = {
@@ -107,14 +108,14 @@ static void add_private_address(struct parser *p, json_t *object)
 static void read_field(struct parser *p, json_t *object)
 {
 	char name[NAME_BYTES];
-	if (skip(p, "...")) {
+	if (skip_token(p, "...")) {
 		read_spread(p, object);
-	} else if (skip(p, "*:")) {
+	} else if (skip_token(p, "*:")) {
 		json_object_set_new(object, "additionalProperties", read_shape(p));
 	} else {
 		read_name(p, name);
-		set_required(object, name, !skip(p, "?"));
-		expect(p, ":");
+		set_required(object, name, !skip_token(p, "?"));
+		expect_token(p, ":");
 		json_object_set_new(json_object_get(object, "properties"), name, read_shape(p));
 		if (strcmp(name, "dip") == 0)
 			add_private_address(p, object);
@@ -124,11 +125,11 @@ static void read_field(struct parser *p, json_t *object)
 static json_t *read_object(struct parser *p)
 {
 	json_t *object = json_pack("{s:s, s:[], s:{}}", "type", "object", "required", "properties");
-	if (!skip(p, "}")) {
+	if (!skip_token(p, "}")) {
 		do
 			read_field(p, object);
-		while (skip(p, ","));
-		expect(p, "}");
+		while (skip_token(p, ","));
+		expect_token(p, "}");
 	}
 	if (json_array_size(json_object_get(object, "required")) == 0)
 		json_object_del(object, "required");
@@ -140,7 +141,7 @@ static json_t *read_object(struct parser *p)
 static json_t *read_list(struct parser *p, const char *closer)
 {
 	json_t *items = read_shape(p);
-	expect(p, closer);
+	expect_token(p, closer);
 	return json_pack("{s:s, s:o}", "type", "array", "items", items);
 }
 
@@ -161,40 +162,38 @@ static json_t *read_named(struct parser *p)
 		if (strcmp(name, simple[i][0]) == 0)
 			return json_pack("{s:s*, s:s*}", "type", simple[i][1], "format", simple[i][2]);
 	if (json_object_get(p->names, name) == nullptr)
-		fail(p, "no shape is called", name);
+		fail_parse(p, "no shape is called", name);
 	return shape_reference(name);
 }
 
 static json_t *read_alternative(struct parser *p)
 {
-	if (skip(p, "'"))
+	if (skip_token(p, "'"))
 		return json_pack("{s:s, s:[o]}", "type", "string", "enum", read_until(p, "'"));
-	if (skip(p, "["))
+	if (skip_token(p, "["))
 		return read_list(p, "]");
-	if (skip(p, "Page<"))
+	if (skip_token(p, "Page<"))
 		return json_pack(
 			"{s:s, s:[s, s], s:{s:o, s:{s:[s, s], s:s}}}", "type", "object", "required", "items", "next", "properties",
 			"items", read_list(p, ">"), "next", "type", "string", "null", "description",
 			"The `cursor` of the next page, or null after the last one. A page may be short or empty before the end.");
-	return skip(p, "{") ? read_object(p) : read_named(p);
+	return skip_token(p, "{") ? read_object(p) : read_named(p);
 }
 
 static json_t *read_shape(struct parser *p)
 {
 	if (++p->depth > SHAPE_DEPTH_MAX)
-		fail(p, "too many", "levels");
-	json_t *all = json_array();
+		fail_parse(p, "too many", "levels");
+	json_auto_t *all = json_array();
 	json_t *words = nullptr; // all words share one alternative
 	do {
-		json_t *one = read_alternative(p);
+		json_auto_t *one = read_alternative(p);
 		if (json_array_extend(words, json_object_get(one, "enum")) != 0)
 			json_array_append(all, one);
 		words = words != nullptr ? words : json_object_get(one, "enum");
-		json_decref(one);
-	} while (skip(p, "|"));
+	} while (skip_token(p, "|"));
 	json_t *schema = json_array_size(all) == 1 ? json_incref(json_array_get(all, 0)) : json_pack("{s:O}", "anyOf", all);
-	json_decref(all);
-	if (skip(p, "("))
+	if (skip_token(p, "("))
 		json_object_set_new(schema, "description", read_until(p, ")"));
 	p->depth--;
 	return schema;
@@ -203,11 +202,8 @@ static json_t *read_shape(struct parser *p)
 json_t *shape_schema(const char *notation, const json_t *names, struct error *err)
 {
 	struct parser p = { .at = notation != nullptr ? notation : "", .names = names, .err = err };
-	json_t *schema = read_shape(&p);
+	json_auto_t *schema = read_shape(&p);
 	if (p.at[strspn(p.at, " \n")] != '\0')
-		fail(&p, "expected", "the end");
-	if (err->code == 0)
-		return schema;
-	json_decref(schema);
-	return nullptr;
+		fail_parse(&p, "expected", "the end");
+	return err->code == 0 ? TAKE(schema) : nullptr;
 }

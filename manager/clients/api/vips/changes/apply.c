@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/base/server_names.h"
 #include "manager/clients/api/vips/changes/network_step.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
@@ -41,9 +42,20 @@ struct apply {
 	json_t *pool_warnings; // they outlast an attempt, as the completed documents do
 };
 
+static void apply_fini(struct apply *a)
+{
+	network_step_fini(&a->step);
+	vip_choice_fini(&a->choice);
+	config_diff_fini(&a->diff);
+	command_terms_fini(&a->submission.terms);
+	json_decref(a->warnings);
+	json_decref(a->pool_warnings);
+	api_call_clear(a->call);
+}
+
 // ---- the result ----
 
-// NULL: somebody else has made this change since the comparison.
+// Returns "created", "changed" or "deleted", or null if somebody else has made this change since the comparison.
 static const char *find_outcome(const struct apply *a, const struct store *before, const struct change *c)
 {
 	static const char *const words[] = { [PUT_CREATED] = "created", [PUT_CHANGED] = "changed" };
@@ -76,7 +88,7 @@ static const char *name_object(const struct store *before, const struct change *
 
 static void add_names(const struct config_set *set, json_t *result)
 {
-	json_t *names = json_array();
+	json_auto_t *names = json_array();
 	for (uint32_t i = 0; i < set->n_vips; i++) {
 		const struct vip_config *vip = set->vips[i].config;
 		if (vip->name[0] != '\0')
@@ -85,7 +97,6 @@ static void add_names(const struct config_set *set, json_t *result)
 	}
 	if (json_array_size(names) > 0)
 		json_object_set(result, "names", names);
-	json_decref(names);
 }
 
 static void add_change(const struct apply *a, const struct store *before, const struct change *c, json_t *result)
@@ -109,10 +120,9 @@ static void add_change(const struct apply *a, const struct store *before, const 
 		                    json_string(outcome));
 	}
 	if (c->key.kind == OBJECT_POOL && !a->request->is_dry_run) {
-		json_t *plan =
+		json_auto_t *plan =
 			pool_effects_plan(a->call->client, store_lookup(before, &c->key), c->is_delete ? nullptr : c->pool);
 		plan_add_warnings(a->pool_warnings, name, json_incref(json_object_get(plan, "warnings")));
-		json_decref(plan);
 	}
 	if (c->key.kind != OBJECT_NETWORK || a->request->is_dry_run)
 		return;
@@ -127,7 +137,8 @@ static void add_change(const struct apply *a, const struct store *before, const 
 	plan_add_warnings(a->pool_warnings, name, network_warnings_make(a->call->client, &settings, c->network));
 }
 
-// The comparison came after the step, so it has counted the step's networks as unchanged.
+// Adds the changes of the network step to the result. The comparison came after that step, so it has counted the step's
+// networks as unchanged.
 static void add_step(const struct apply *a, json_t *result)
 {
 	for (uint32_t i = 0; a->step.is_committed && i < a->step.diff.changes.n; i++) {
@@ -138,7 +149,7 @@ static void add_step(const struct apply *a, json_t *result)
 	}
 }
 
-// Takes the plan, which only a dry run has.
+// Returns the result, and takes ownership of `plan`, which is null unless this is a dry run.
 static json_t *make_result(struct apply *a, json_t *plan)
 {
 	const struct apply_request *r = a->request;
@@ -194,8 +205,8 @@ static int check_deletions(const struct apply *a, struct error *err)
 static int fetch_documents(struct apply *a, struct error *err)
 {
 	const struct apply_request *r = a->request;
-	const int code = named_vips_resolve(a->call->client, r->set, nullptr, err);
-	return code != 0 ? code : config_fetch_documents(a->call->client, r->set, &r->scope, &a->call->state, err);
+	TRY(named_vips_resolve(a->call->client, r->set, nullptr, err));
+	return config_fetch_documents(a->call->client, r->set, &r->scope, &a->call->state, err);
 }
 
 static int make_diff(struct apply *a)
@@ -213,15 +224,17 @@ static int fetch_everything(struct apply *a)
 {
 	struct api_call *call = a->call;
 	store_fini(&call->state);
-	if (client_get_state(call->client, &call->state, &call->err) != 0 ||
-	    api_query_more(call, query_all(OBJECT_NETWORK, 0)) != 0 ||
-	    (a->request->set->has_pools && api_query_more(call, query_all(OBJECT_POOL, 0)) != 0) ||
-	    (a->asks_leader && api_query_more(call, query_all(OBJECT_QUOTA, 0)) != 0))
-		return call->err.code;
+	TRY(client_get_state(call->client, &call->state, &call->err));
+	TRY(api_query_more(call, query_all(OBJECT_NETWORK, 0)));
+	if (a->request->set->has_pools)
+		TRY(api_query_more(call, query_all(OBJECT_POOL, 0)));
+	if (a->asks_leader)
+		TRY(api_query_more(call, query_all(OBJECT_QUOTA, 0)));
 	return make_diff(a);
 }
 
-// The leader does not run a dry run in parts: it would stand still for longer than its followers wait for it.
+// Decides whether the leader or this program evaluates a dry run, and fetches the objects that the changes affect. The
+// leader does not run a dry run in parts, because it would stand still for longer than its followers wait for it.
 static int fetch_context(struct apply *a)
 {
 	struct api_call *call = a->call;
@@ -234,14 +247,15 @@ static int fetch_context(struct apply *a)
 	if (a->predicts &&
 	    (a->asks_leader || r->scope.puts_networks_first || config_fetch_needs_all(call->client, changes, &call->state)))
 		return fetch_everything(a);
-	const int code = config_fetch_effects(call->client, changes, &call->state, &call->err);
-	if (code != 0 || !r->is_dry_run)
-		return code;
+	TRY(config_fetch_effects(call->client, changes, &call->state, &call->err));
+	if (!r->is_dry_run)
+		return 0;
 	return (a->predicts ? config_fetch_conflicts : config_fetch_members)(call->client, changes, &call->state,
 	                                                                     &call->err);
 }
 
-// It asks the muxes, which ends the queries for the state. So it must come after them.
+// Refuses settings with which no mux could announce the VIPs. The request to the muxes ends the series of queries for
+// the state, so this check must come after those queries.
 static int check_settings(struct apply *a)
 {
 	struct api_call *call = a->call;
@@ -250,20 +264,25 @@ static int check_settings(struct apply *a)
 	return unannounced_check_settings(call->client, &call->state.settings, &after, &call->err);
 }
 
-static int compare(struct apply *a)
+static int make_checked_diff(struct apply *a)
 {
 	struct api_call *call = a->call;
-	int code = make_diff(a);
-	if (code == 0)
-		code = fetch_context(a);
-	if (code == 0)
-		code = config_fetch_pools(call->client, &a->diff.changes, &call->state, &call->err);
-	if (code == 0)
-		code = check_deletions(a, &call->err);
-	if (code == 0 && a->request->set->has_settings)
-		code = check_settings(a);
-	if (code == 0 && a->request->on_compared != nullptr)
-		code = a->request->on_compared(&call->state, &a->diff.changes, a->request->user, &call->err);
+	const struct apply_request *r = a->request;
+	TRY(make_diff(a));
+	TRY(fetch_context(a));
+	TRY(config_fetch_pools(call->client, &a->diff.changes, &call->state, &call->err));
+	TRY(check_deletions(a, &call->err));
+	if (r->set->has_settings)
+		TRY(check_settings(a));
+	if (r->on_compared == nullptr)
+		return 0;
+	return r->on_compared(&call->state, &a->diff.changes, r->user, &call->err);
+}
+
+static int compare_documents(struct apply *a)
+{
+	struct api_call *call = a->call;
+	const int code = make_checked_diff(a);
 	if (code != 0)
 		return code == ERR_INVALID ? api_bad_request(call) : code;
 	a->submission.changes = a->diff.changes;
@@ -318,7 +337,7 @@ static int confine_to_reads(struct apply *a)
 	return 0;
 }
 
-static int refuse(const struct apply *a, const struct change_list *changes)
+static int report_refusal(const struct apply *a, const struct change_list *changes)
 {
 	if (a->request->on_refusal != nullptr)
 		a->request->on_refusal(changes, a->request->user, &a->call->err);
@@ -336,7 +355,7 @@ static int submit_documents(struct apply *a)
 	a->submission.terms.reads.n_ids = 0;
 	a->submission.terms.since_version = all.changes.n > 0 ? 0 : UINT64_MAX; // an empty command needs a term
 	if (code == 0 && api_submit(a->call, nullptr, &a->submission) != 0)
-		code = refuse(a, &all.changes);
+		code = report_refusal(a, &all.changes);
 	if (code == 0 && !a->submission.is_unchanged && a->diff.changes.n == 0) { // the comparison is outdated
 		config_diff_fini(&a->diff);
 		a->diff = all;
@@ -347,7 +366,8 @@ static int submit_documents(struct apply *a)
 	return code;
 }
 
-// Others may have changed something since the state was read: then all is compared again.
+// Returns true if the refusal may come from a change that others have made since the state was read. All documents are
+// then compared again.
 static bool has_changed_meanwhile(struct apply *a)
 {
 	const uint64_t version = a->call->state.version;
@@ -370,8 +390,9 @@ static int attempt_apply(struct api_call *call, void *user, bool is_last)
 	const bool has_last_resort =
 		!r->is_dry_run && a->choice.expects.n == 0 && !r->scope.prunes && !r->set->has_settings;
 	do {
-		if (make_preconditions(a) != 0 || compare(a) != 0 || confine_to_reads(a) != 0)
-			return call->err.code;
+		TRY(make_preconditions(a));
+		TRY(compare_documents(a));
+		TRY(confine_to_reads(a));
 		if (is_last && has_last_resort)
 			return submit_documents(a);
 		if (!a->asks_leader || api_submit(call, nullptr, &a->submission) == 0)
@@ -383,13 +404,8 @@ static int attempt_apply(struct api_call *call, void *user, bool is_last)
 	return 0;
 }
 
-static int submit(struct apply *a)
-{
-	const int code = api_retry(a->call, APPLY_ATTEMPTS_MAX, attempt_apply, a);
-	return a->is_refused ? refuse(a, &a->diff.changes) : code;
-}
-
-// The step has checked the caller's versions. From here on, its own changes must not count against them.
+// Advances the request's versions past the network step. The step has checked the caller's versions, and its own
+// changes must not count against them.
 static void follow_step(struct apply *a)
 {
 	struct apply_request *r = a->request;
@@ -417,11 +433,12 @@ static int submit_all(struct apply *a)
 	struct api_call *call = a->call;
 	const struct apply_request *r = a->request;
 	if (network_step_run(&a->step, call, r) != 0)
-		return a->step.diff.changes.n > 0 ? refuse(a, &a->step.diff.changes) : (int)call->err.code;
+		return a->step.diff.changes.n > 0 ? report_refusal(a, &a->step.diff.changes) : (int)call->err.code;
 	follow_step(a);
-	if (vip_choice_begin(&a->choice, call, r->set, r->scope.prunes) != 0 || fetch_documents(a, &call->err) != 0)
-		return call->err.code;
-	return submit(a);
+	TRY(vip_choice_begin(&a->choice, call, r->set, r->scope.prunes));
+	TRY(fetch_documents(a, &call->err));
+	const int code = api_retry(call, APPLY_ATTEMPTS_MAX, attempt_apply, a);
+	return a->is_refused ? report_refusal(a, &a->diff.changes) : code;
 }
 
 static int plan_changes(const struct apply *a, json_t **ret_plan)
@@ -431,27 +448,6 @@ static int plan_changes(const struct apply *a, json_t **ret_plan)
 	while (planned.is_unchanged && planned.changes.n > 0) // somebody else has made them since the comparison
 		n_unchanged += planned.changes.items[--planned.changes.n].key.kind != OBJECT_SETTINGS;
 	return dry_run_plan(a->call, &planned, n_unchanged, !a->predicts, ret_plan);
-}
-
-static int run(struct apply *a, json_t **ret_result)
-{
-	struct api_call *call = a->call;
-	const struct apply_request *r = a->request;
-	json_t *plan = nullptr;
-	if (submit_all(a) != 0) {
-		network_step_undo(&a->step, call);
-		return call->err.code;
-	}
-	if (!r->is_dry_run) { // only now, because a caller without the right must not cause this work
-		client_work(call->client, find_warnings, a);
-		unannounced_warn(call->client, &call->state, &a->diff.changes, a->warnings);
-		if (named_vips_resolve(call->client, r->set, &a->diff.changes, &call->err) != 0)
-			return vip_change_fail_lookup(call);
-	} else if (plan_changes(a, &plan) != 0) {
-		return refuse(a, &a->diff.changes);
-	}
-	*ret_result = make_result(a, plan);
-	return 0;
 }
 
 static int resolve_servers(struct api_call *call, struct config_set *set)
@@ -470,20 +466,25 @@ static int resolve_servers(struct api_call *call, struct config_set *set)
 int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result)
 {
 	struct apply_request own = *request;
-	struct apply a = { .call = call, .request = &own, .pool_warnings = json_array() };
+	SCOPED(apply_fini) struct apply a = { .call = call, .request = &own, .pool_warnings = json_array() };
 	const struct config_set *set = request->set;
 	for (uint32_t i = 0; request->scope.owner != nullptr && i < set->n_vips; i++)
 		if (set->vips[i].config->owner[0] == '\0')
 			text_copy(set->vips[i].config->owner, NAME_BYTES, request->scope.owner);
-	int code = resolve_servers(call, request->set);
-	if (code == 0)
-		code = run(&a, ret_result);
-	network_step_fini(&a.step);
-	vip_choice_fini(&a.choice);
-	config_diff_fini(&a.diff);
-	command_terms_fini(&a.submission.terms);
-	json_decref(a.warnings);
-	json_decref(a.pool_warnings);
-	api_call_clear(call);
-	return code;
+	TRY(resolve_servers(call, request->set));
+	if (submit_all(&a) != 0) {
+		network_step_undo(&a.step, call);
+		return call->err.code;
+	}
+	json_t *plan = nullptr;
+	if (!own.is_dry_run) { // only now, because a caller without the right must not cause this work
+		client_work(call->client, find_warnings, &a);
+		unannounced_warn(call->client, &call->state, &a.diff.changes, a.warnings);
+		if (named_vips_resolve(call->client, own.set, &a.diff.changes, &call->err) != 0)
+			return vip_change_fail_lookup(call);
+	} else if (plan_changes(&a, &plan) != 0) {
+		return report_refusal(&a, &a.diff.changes);
+	}
+	*ret_result = make_result(&a, plan);
+	return 0;
 }

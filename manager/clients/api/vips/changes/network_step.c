@@ -1,5 +1,6 @@
 #include "manager/clients/api/vips/changes/network_step.h"
 
+#include "common/base/scope.h"
 #include "manager/clients/api/plan/dry_run.h"
 #include "manager/clients/api/plan/plan.h"
 #include "manager/clients/rpc/network_cache.h"
@@ -37,8 +38,7 @@ static int make_diff(struct network_step *step, struct error *err)
 		                       .settings = set->settings };
 	struct command_terms *terms = &step->submission.terms;
 	part.settings.named &= settings_patch_bit(settings_lookup_field("networks", "prefixes"));
-	if (config_diff_make(&step->before, &part, &scope, &step->diff, err) != 0)
-		return err->code;
+	TRY(config_diff_make(&step->before, &part, &scope, &step->diff, err));
 	step->submission.changes = step->diff.changes;
 	terms->is_dry_run = step->request->is_dry_run;
 	terms->since_version = step->request->if_version != 0 ? step->request->if_version : step->before.version;
@@ -46,20 +46,20 @@ static int make_diff(struct network_step *step, struct error *err)
 	return 0;
 }
 
-// The expectations of the whole request hold for this step, so that a stale request changes nothing at all.
-static int submit(struct network_step *step, struct api_call *call)
+// Submits the step's changes. The preconditions of the whole request hold for this step, so that a stale request
+// changes nothing at all.
+static int submit_step(struct network_step *step, struct api_call *call)
 {
 	const struct apply_request *r = step->request;
 	struct submission *s = &step->submission;
 	if (!r->expects_only_vip)
 		s->terms.expects = r->expects;
-	if (!r->is_preview && api_submit(call, nullptr, s) != 0)
-		return call->err.code;
+	if (!r->is_preview)
+		TRY(api_submit(call, nullptr, s));
 	step->is_committed = !r->is_dry_run && !s->is_unchanged; // another caller's networks must not be undone
 	if (!r->is_dry_run)
 		return config_fetch_documents(call->client, r->set, &(struct config_scope){}, &step->after, &call->err);
-	if (client_query_more(call->client, query_all(OBJECT_NETWORK, 0), &step->before, &call->err) != 0)
-		return call->err.code;
+	TRY(client_query_more(call->client, query_all(OBJECT_NETWORK, 0), &step->before, &call->err));
 	return plan_apply(&step->before, &s->changes, dry_run_clock_ms(), &step->after, &call->err);
 }
 
@@ -68,15 +68,14 @@ static int attempt_step(struct api_call *call, void *user, bool is_last)
 	struct network_step *step = user;
 	const struct apply_request *r = step->request;
 	config_diff_fini(&step->diff);
-	if (config_fetch_documents(call->client, r->set, &(struct config_scope){}, &step->before, &call->err) != 0)
-		return call->err.code;
+	TRY(config_fetch_documents(call->client, r->set, &(struct config_scope){}, &step->before, &call->err));
 	if (config_set_check_networks(r->set, &step->before, &call->err) != 0)
 		return call->err.code == ERR_INVALID ? api_bad_request(call) : (int)call->err.code;
 	if (!needs_blocks(r->set, &step->before))
 		return 0;
 	if (make_diff(step, &call->err) != 0)
 		return api_bad_request(call);
-	return submit(step, call);
+	return submit_step(step, call);
 }
 
 int network_step_run(struct network_step *step, struct api_call *call, const struct apply_request *request)
@@ -88,13 +87,12 @@ int network_step_run(struct network_step *step, struct api_call *call, const str
 	if (!is_needed)
 		return 0;
 	step->request = request;
-	if (api_retry(call, request->if_version == 0 ? ATTEMPTS_MAX : 1, attempt_step, step) != 0)
-		return call->err.code;
+	TRY(api_retry(call, request->if_version == 0 ? ATTEMPTS_MAX : 1, attempt_step, step));
 	const struct store *networks = step->diff.changes.n > 0 ? &step->after : &step->before;
 	for (uint32_t i = 0; i < step->diff.changes.n; i++) { // results and errors show the new DIPs by their names
 		const struct network *n = store_lookup_network(networks, &step->diff.changes.items[i].key.addr);
-		if (n != nullptr && network_cache_put(call->client, n, &call->err) != 0)
-			return call->err.code;
+		if (n != nullptr)
+			TRY(network_cache_put(call->client, n, &call->err));
 	}
 	for (uint32_t i = 0; i < set->n_vips; i++) {
 		struct vip_config *vip = set->vips[i].config;
@@ -105,23 +103,22 @@ int network_step_run(struct network_step *step, struct api_call *call, const str
 }
 
 // Puts back the objects of one kind, unless somebody has changed them since.
-static int restore(const struct network_step *step, struct api_call *call, enum object_kind kind)
+static int restore_objects(const struct network_step *step, struct api_call *call, enum object_kind kind)
 {
-	struct submission s = { .terms = { .since_version = step->submission.version, .reads.extent = READ_LISTED } };
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < step->diff.changes.n; i++) {
+	SCOPED(change_list_fini) struct change_list changes = {};
+	for (uint32_t i = 0; i < step->diff.changes.n; i++) {
 		struct change old = { .key = step->diff.changes.items[i].key, .settings = step->before.settings };
 		if (old.key.kind != kind)
 			continue;
 		if (kind == OBJECT_NETWORK)
-			code = store_get_change(&step->before, &step->diff.changes.items[i].key, &old);
-		if (code == 0)
-			code = change_list_append(&s.changes, &old);
+			TRY(store_get_change(&step->before, &step->diff.changes.items[i].key, &old));
+		TRY(change_list_append(&changes, &old));
 	}
-	if (code == 0 && s.changes.n > 0)
-		code = api_submit(call, nullptr, &s);
-	change_list_fini(&s.changes);
-	return code;
+	if (changes.n == 0)
+		return 0;
+	struct submission s = { .changes = changes,
+		                    .terms = { .since_version = step->submission.version, .reads.extent = READ_LISTED } };
+	return api_submit(call, nullptr, &s);
 }
 
 void network_step_undo(const struct network_step *step, struct api_call *call)
@@ -131,9 +128,9 @@ void network_step_undo(const struct network_step *step, struct api_call *call)
 	const struct error cause = call->err;
 	const char *left = nullptr;
 	// Without an answer, the rest may have been applied.
-	if (cause.code == ERR_TIMEOUT || cause.code == ERR_UNAVAILABLE || restore(step, call, OBJECT_NETWORK) != 0)
+	if (cause.code == ERR_TIMEOUT || cause.code == ERR_UNAVAILABLE || restore_objects(step, call, OBJECT_NETWORK) != 0)
 		left = "the networks are applied";
-	else if (restore(step, call, OBJECT_SETTINGS) != 0)
+	else if (restore_objects(step, call, OBJECT_SETTINGS) != 0)
 		left = "networks.prefixes is applied";
 	call->err = cause;
 	if (left != nullptr)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/fields.h"
 #include "common/model/typed_port.h"
@@ -15,7 +16,7 @@ static int set_text(json_t *object, const char *key, const char *text, struct er
 	return 0;
 }
 
-// Does the host of a probe's URL stand for the server that is probed?
+// Returns true if the host of a probe's URL stands for the server that is probed.
 static bool is_server_itself(const json_t *servers, const struct typed_host *host)
 {
 	if (json_object_get(servers, host->has_addr ? IP_ADDR_TEXT(&host->addr) : host->name) != nullptr)
@@ -25,7 +26,8 @@ static bool is_server_itself(const json_t *servers, const struct typed_host *hos
 	return host->name[0] == '\0' || strcasecmp(host->name, "localhost") == 0;
 }
 
-// A probe goes to each server. Another name in the URL becomes the name that the probe sends.
+// Reads a probe in the form of a URL. A probe goes to each server, so any other host name in the URL becomes the name
+// that the probe sends.
 static int read_probe_url(const char *text, const json_t *servers, json_t *probe, struct error *err)
 {
 	char path[LIST_ITEM_BYTES];
@@ -47,7 +49,7 @@ static int read_probe_url(const char *text, const json_t *servers, json_t *probe
 	return path[1] != '\0' ? set_text(probe, "path", path, err) : 0;
 }
 
-// [:PORT][/PATH]. "http:/healthz" is accepted, too.
+// Reads the [:PORT][/PATH] after the type of a probe. "http:/healthz" is accepted too.
 static int read_probe_suffix(const char *text, json_t *probe, struct error *err)
 {
 	char number[NAME_BYTES];
@@ -82,13 +84,13 @@ static int set_probe(const char *text, const json_t *servers, json_t *endpoint, 
 
 static int set_listed_probes(const char *text, const json_t *servers, json_t *endpoints, struct error *err)
 {
-	int code = list_check_complete(text, err);
-	if (code == 0 && list_count(text) != json_array_size(endpoints))
+	TRY(list_check_complete(text, err));
+	if (list_count(text) != json_array_size(endpoints))
 		return error_set(err, ERR_INVALID, "lists %zu probes for %zu ports; give one for all, or one for each",
 		                 list_count(text), json_array_size(endpoints));
-	for (struct list_reader l = { .rest = text }; code == 0 && list_next(&l);)
-		code = set_probe(l.item, servers, json_array_get(endpoints, l.n_items - 1), err);
-	return code;
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		TRY(set_probe(l.item, servers, json_array_get(endpoints, l.n_items - 1), err));
+	return 0;
 }
 
 int probe_text_parse(const char *text, bool may_be_list, const json_t *servers, json_t *endpoints, struct error *err)
