@@ -85,7 +85,7 @@ static void note_filtered_sources(const struct node_list *nodes, json_t *notes)
 	}
 }
 
-// NULL: no server that is still listed has had a manager before.
+// Returns a server that is still listed and had a manager earlier, or null if there is none.
 static const char *find_server_without_manager(const struct status_facts *facts, const struct cluster_reply *leader)
 {
 	for (uint32_t i = 0; i < leader->lineage.n_managers; i++) {
@@ -96,7 +96,8 @@ static const char *find_server_without_manager(const struct status_facts *facts,
 	return nullptr;
 }
 
-// No fault, since routers may well obey the black hole's own route.
+// Notes the black-holed VIPs that a shorter route still covers. That is not a fault, since routers may well obey the
+// black hole's own route.
 static void note_covered_black_holes(const struct status_facts *facts, json_t *notes)
 {
 	char cover[ROUTE_VIEW_TEXT_BYTES];
@@ -115,7 +116,7 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 // Notes each drained gateway once, and names a node that still uses it if there is one.
 static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 {
-	json_t *texts = json_object();
+	json_auto_t *texts = json_object();
 	for (uint32_t i = 0; nodes != nullptr && i < nodes->n; i++) {
 		const struct node_status *node = &nodes->items[i];
 		for (uint32_t k = 0; k < node->n_troubles; k++) {
@@ -130,7 +131,6 @@ static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 	}
 	for (void *at = json_object_iter(texts); at != nullptr; at = json_object_iter_next(texts, at))
 		add_named_note(notes, CLUSTER_NOTE_LEAF_DRAINED, json_incref(json_object_iter_value(at)));
-	json_decref(texts);
 }
 
 static bool has_plain_hash6(const struct store *state)

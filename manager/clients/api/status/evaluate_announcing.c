@@ -1,5 +1,6 @@
 // Finds VIPs that no mux announces, that no router delivers or whose DIPs the muxes do not reach, and muxes of one
 // segment that do not hear each other.
+#include "common/base/scope.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/announce_gap.h"
 #include "common/model/value_text.h"
@@ -81,7 +82,8 @@ static const struct node_status *find_mux_at(const struct node_list *nodes, cons
 	return nullptr;
 }
 
-// Only a mux that is seeking others is expected to be heard.
+// Adds a finding if the mux does not hear another mux of its segment. The other mux counts only if it misses a mux too,
+// because only then is it expected to be heard.
 static int evaluate_unheard(const struct node_list *nodes, const struct node_status *mux, struct findings *f)
 {
 	char object[80];
@@ -104,15 +106,13 @@ int evaluate_announcing(const struct status_facts *facts, struct findings *f)
 	const struct node_list *nodes = facts->nodes;
 	const struct vip_facts of_vips = status_facts_of_vips(facts);
 	struct ip_addr last = {}; // of the VIPs that the findings about routes cover so far
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < facts->suspects.n; i++) {
+	for (uint32_t i = 0; i < facts->suspects.n; i++) {
 		const struct ip_addr *vip = &facts->suspects.items[i];
 		if (ip_addr_compare(vip, &last) > 0)
-			code = evaluate_route(&of_vips, vip, &last, f);
-		if (code == 0)
-			code = evaluate_dips(&of_vips, vip, f);
+			TRY(evaluate_route(&of_vips, vip, &last, f));
+		TRY(evaluate_dips(&of_vips, vip, f));
 	}
-	for (uint32_t i = 0; code == 0 && i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
-		code = evaluate_unheard(nodes, &nodes->items[i], f);
-	return code;
+	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
+		TRY(evaluate_unheard(nodes, &nodes->items[i], f));
+	return 0;
 }

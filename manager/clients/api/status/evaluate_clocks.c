@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "common/base/scope.h"
 #include "common/io/rpc/manager_link.h"
 #include "manager/clients/api/status/evaluate.h"
 
@@ -84,13 +85,12 @@ int evaluate_clocks(const struct status_facts *facts, struct findings *f)
 	struct reference reference;
 	char object[80];
 	char command[96];
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < facts->managers->n; i++)
-		code = evaluate_manager_clock(facts, &facts->managers->items[i], f);
+	for (uint32_t i = 0; i < facts->managers->n; i++)
+		TRY(evaluate_manager_clock(facts, &facts->managers->items[i], f));
 	const struct replica_view *leader = cluster_view_leader(facts->managers);
 	if (leader == nullptr || facts->nodes == nullptr || !read_reference(leader, &facts->managers_asked, &reference))
-		return code;
-	for (uint32_t i = 0; code == 0 && i < facts->nodes->n; i++) {
+		return 0;
+	for (uint32_t i = 0; i < facts->nodes->n; i++) {
 		const struct node_status *node = &facts->nodes->items[i];
 		const char *kind = node->role == ROLE_MUX ? "mux" : "host";
 		const uint64_t clock_us = counter_value(node->counters, node->n_counters, LINK_CLOCK_COUNTER, 0);
@@ -98,7 +98,7 @@ int evaluate_clocks(const struct status_facts *facts, struct findings *f)
 			continue;
 		text_format(object, sizeof object, "%s %s", kind, node->name);
 		text_format(command, sizeof command, "%s show %s", kind, node->name);
-		code = evaluate_clock(&reference, offset_of(clock_us, &facts->nodes_asked), object, command, f);
+		TRY(evaluate_clock(&reference, offset_of(clock_us, &facts->nodes_asked), object, command, f));
 	}
-	return code;
+	return 0;
 }

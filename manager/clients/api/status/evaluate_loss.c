@@ -1,4 +1,5 @@
 // Each mux names the hosts to which it loses probes. The fault is likely at the end that the lossy paths have in common.
+#include "common/base/scope.h"
 #include "common/model/limits.h"
 #include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/api/facts/host_nodes.h"
@@ -14,7 +15,8 @@ struct witnesses {
 	struct witness items[LIMIT_MUXES];
 };
 
-// Does it name several hosts, and more than twice as many as at least half of the other muxes do?
+// Returns true if the mux names several lossy hosts, and more than twice as many as at least half of the other muxes
+// do.
 static bool stands_out(const struct witnesses *all, const struct witness *w)
 {
 	uint32_t n_better = 0;
@@ -23,7 +25,7 @@ static bool stands_out(const struct witnesses *all, const struct witness *w)
 	return w->n_lossy > 1 && n_better > 0 && 2 * n_better >= all->n - 1;
 }
 
-static void collect(const struct node_list *nodes, struct witnesses *all)
+static void collect_witnesses(const struct node_list *nodes, struct witnesses *all)
 {
 	for (uint32_t i = 0; i < nodes->n && all->n < LIMIT_MUXES; i++) {
 		struct witness w = { .mux = &nodes->items[i] };
@@ -76,24 +78,22 @@ static int blame_host(const struct witnesses *all, const struct witness *w, cons
 
 static int evaluate_witness(const struct witnesses *all, const struct witness *w, struct findings *f)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < w->mux->n_troubles; i++) {
+	for (uint32_t i = 0; i < w->mux->n_troubles; i++) {
 		const struct trouble *t = &w->mux->troubles[i];
 		if (!trouble_is(t, TROUBLE_PATH_LOSSY))
 			continue;
 		if (w->is_blamed)
 			return blame_mux(w, t, f);
-		code = blame_host(all, w, t, f);
+		TRY(blame_host(all, w, t, f));
 	}
-	return code;
+	return 0;
 }
 
 int evaluate_loss(const struct status_facts *facts, struct findings *f)
 {
 	struct witnesses all = {};
-	int code = 0;
-	collect(facts->nodes, &all);
-	for (uint32_t i = 0; code == 0 && i < all.n; i++)
-		code = evaluate_witness(&all, &all.items[i], f);
-	return code;
+	collect_witnesses(facts->nodes, &all);
+	for (uint32_t i = 0; i < all.n; i++)
+		TRY(evaluate_witness(&all, &all.items[i], f));
+	return 0;
 }

@@ -1,3 +1,4 @@
+#include "common/base/scope.h"
 #include "common/io/rpc/manager_link.h"
 #include "common/model/value_text.h"
 #include "common/tls/certificate.h"
@@ -117,22 +118,20 @@ static int evaluate_manager(const struct status_facts *facts, const struct repli
 		text_format(object, sizeof object, "manager %s", r->info.api);
 	if (!r->has_answered)
 		return report_absent_manager(facts, r, object, f);
-	int code = evaluate_certificate(f, r->reply.counters, r->reply.n_counters, object, "cluster status");
-	if (code == 0 && cluster_reply_counter(&r->reply, "certificate_unusable", 0) != 0)
-		code = findings_add(f, FAULT_CERTIFICATE_UNUSABLE, 0, object, "cluster status",
-		                    "its new certificate files are unusable, so it keeps the old certificate");
-	if (code == 0)
-		code = evaluate_issuers(facts->managers, r, object, f);
+	TRY(evaluate_certificate(f, r->reply.counters, r->reply.n_counters, object, "cluster status"));
+	if (cluster_reply_counter(&r->reply, "certificate_unusable", 0) != 0)
+		TRY(findings_add(f, FAULT_CERTIFICATE_UNUSABLE, 0, object, "cluster status",
+		                 "its new certificate files are unusable, so it keeps the old certificate"));
+	TRY(evaluate_issuers(facts->managers, r, object, f));
 	const uint64_t authority_days = cluster_reply_counter(&r->reply, "authority_days", 0);
 	const bool is_authority_due = cluster_reply_counter(&r->reply, "authority_due", 0) != 0;
-	if (code == 0 && is_authority_due && authority_days == 0)
-		code = findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs has expired");
-	else if (code == 0 && is_authority_due)
-		code = findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs expires in %llu day%s",
-		                    (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
-	if (code == 0)
-		code = evaluate_descriptors(&r->reply, object, f);
-	return code != 0 ? code : evaluate_disk(&r->reply, object, f);
+	if (is_authority_due && authority_days == 0)
+		TRY(findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs has expired"));
+	else if (is_authority_due)
+		TRY(findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs expires in %llu day%s",
+		                 (unsigned long long)authority_days, authority_days == 1 ? "" : "s"));
+	TRY(evaluate_descriptors(&r->reply, object, f));
+	return evaluate_disk(&r->reply, object, f);
 }
 
 static int evaluate_leader(const struct status_facts *facts, uint32_t n_answering, struct findings *f)
@@ -200,7 +199,7 @@ static int report_newer_nodes(const struct cluster_reply *leader, struct finding
 	                    n, n == 1 ? "" : "s");
 }
 
-// Has a member survived, but too few of those that vote?
+// Returns true if there is no leader and some manager answers, but no majority of the voters does.
 static bool has_lost_majority(const struct cluster_view *view)
 {
 	uint32_t n_voters = 0;
@@ -245,8 +244,8 @@ static int report_separate_leader(const struct cluster_view *view, struct findin
 	                    own->info.api, other->info.api, other->info.api, own->info.api);
 }
 
-// Both sides may have answered, and one of them is enough. Of the other side, its leaders are named, and all
-// managers that cannot be asked whether they lead.
+// Reports a split of the site. Both sides may have answered, and one side's report is enough. The findings name the
+// other side's leaders, and all its managers that cannot be asked whether they lead.
 static int report_split(const struct cluster_view *view, struct findings *f)
 {
 	const struct replica_view *own = nullptr;
@@ -256,14 +255,13 @@ static int report_split(const struct cluster_view *view, struct findings *f)
 	if (own == nullptr)
 		return report_separate_leader(view, f);
 	const uint32_t n_before = f->n;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < own->reply.n_rivals; i++)
+	for (uint32_t i = 0; i < own->reply.n_rivals; i++)
 		if (own->reply.rivals[i].leads || own->reply.rivals[i].kind == RIVAL_UNTRUSTED)
-			code = report_rival(own, &own->reply.rivals[i], f);
-	return code != 0 || f->n > n_before ? code : report_rival(own, &own->reply.rivals[0], f);
+			TRY(report_rival(own, &own->reply.rivals[i], f));
+	return f->n > n_before ? 0 : report_rival(own, &own->reply.rivals[0], f);
 }
 
-// Their findings become the details of the one that says that no leader answers.
+// Makes the findings about missing managers the details of the finding that no leader answers.
 static void list_missing_managers(struct findings *f)
 {
 	for (struct finding *missing = f->items; missing < f->items + f->n; missing++)
@@ -299,24 +297,23 @@ int evaluate_managers(const struct status_facts *facts, struct findings *f)
 	const struct cluster_view *view = facts->managers;
 	const struct replica_view *hidden = cluster_view_hidden_leader(view);
 	uint32_t n_answering = 0;
-	int code = report_split(view, f);
+	TRY(report_split(view, f));
 	const bool is_split = f->n > 0;
 	for (uint32_t i = 0; i < view->n; i++)
 		n_answering += view->items[i].has_answered;
-	for (uint32_t i = 0; code == 0 && n_answering > 0 && i < view->n; i++)
-		code = evaluate_manager(facts, &view->items[i], f);
-	if (code == 0 && hidden != nullptr)
-		code = report_hidden_leader(hidden, f);
-	else if (code == 0 && !is_split && has_lost_majority(view))
-		code = report_lost_majority(facts, f);
-	else if (code == 0)
-		code = evaluate_leader(facts, n_answering, f);
-	if (code == 0)
-		code = evaluate_foreign_nodes(cluster_view_best(facts->managers), f);
-	if (code == 0 && !is_split)
-		code = report_newer_nodes(cluster_view_best(facts->managers), f);
-	if (code == 0 && facts->own != nullptr)
-		code = add_certificate(f, certificate_days_left(facts->own, facts->now_ms / 1000),
-		                       facts->now_ms / 1000 >= certificate_warn_s(facts->own), "you", "pki show");
-	return code;
+	for (uint32_t i = 0; n_answering > 0 && i < view->n; i++)
+		TRY(evaluate_manager(facts, &view->items[i], f));
+	if (hidden != nullptr)
+		TRY(report_hidden_leader(hidden, f));
+	else if (!is_split && has_lost_majority(view))
+		TRY(report_lost_majority(facts, f));
+	else
+		TRY(evaluate_leader(facts, n_answering, f));
+	TRY(evaluate_foreign_nodes(cluster_view_best(facts->managers), f));
+	if (!is_split)
+		TRY(report_newer_nodes(cluster_view_best(facts->managers), f));
+	if (facts->own != nullptr)
+		TRY(add_certificate(f, certificate_days_left(facts->own, facts->now_ms / 1000),
+		                    facts->now_ms / 1000 >= certificate_warn_s(facts->own), "you", "pki show"));
+	return 0;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/prose.h"
+#include "common/base/scope.h"
 #include "common/model/event_object.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/machine.h"
@@ -43,7 +44,7 @@ static bool is_refused(const struct node_status *node)
 
 // ---- muxes ----
 
-// The cause of the mux's latest event of this kind since it last connected, or "".
+// Returns the cause of the mux's latest event of this type since it last connected, or "" if there is none.
 static const char *last_cause(const struct event_list *events, const char *mux, enum event_type type)
 {
 	for (uint32_t i = events != nullptr ? events->n : 0; i-- > 0;) {
@@ -58,7 +59,8 @@ static const char *last_cause(const struct event_list *events, const char *mux, 
 	return "";
 }
 
-// A closed connection does not prove a stop: a mux that no longer hears the leader closes it, too. One that stops withdraws first.
+// Adds the finding for a mux that is not connected. A closed connection does not prove that the mux has stopped,
+// because a mux that no longer hears the leader closes it too. A mux that stops withdraws its routes first.
 static int evaluate_absent_mux(const struct status_facts *facts, const struct node_status *mux, struct findings *f)
 {
 	const struct node_words w = words_of(mux->role, mux->name);
@@ -110,7 +112,7 @@ static int evaluate_mux(const struct status_facts *facts, const struct node_stat
 	return 0;
 }
 
-// Does it attract traffic, as far as it says? One that is being drained does until routers have followed.
+// Returns true if the mux reports that it attracts traffic. A draining mux does so until the routers have reacted.
 static bool is_announcing(const struct node_status *mux)
 {
 	const enum node_state state = node_state_parse(mux->state);
@@ -135,7 +137,7 @@ static int evaluate_muxes_together(const struct status_facts *facts, struct find
 	return findings_explain(f, "all muxes", findings_advise(f, repair, code));
 }
 
-// Do routers use all muxes? One that gets next to nothing while the others are busy has no route in them that counts.
+// Routers should use all muxes. If a mux gets next to nothing while the others are busy, the routers ignore its routes.
 enum { ECMP_PPS_LEAST = 1000, ECMP_PART = 20 };
 
 static uint64_t sum_talkers(const struct node_status *mux)
@@ -150,7 +152,6 @@ static int evaluate_ecmp(const struct status_facts *facts, struct findings *f)
 {
 	uint64_t sum = 0;
 	uint32_t n = 0;
-	int code = 0;
 	for (uint32_t i = 0; i < facts->nodes->n; i++) {
 		const struct node_status *mux = &facts->nodes->items[i];
 		if (mux->role != ROLE_MUX || node_state_parse(mux->state) != NODE_ANNOUNCING)
@@ -160,22 +161,22 @@ static int evaluate_ecmp(const struct status_facts *facts, struct findings *f)
 		sum += sum_talkers(mux);
 		n++;
 	}
-	for (uint32_t i = 0; code == 0 && n > 1 && sum / n >= ECMP_PPS_LEAST && i < facts->nodes->n; i++) {
+	for (uint32_t i = 0; n > 1 && sum / n >= ECMP_PPS_LEAST && i < facts->nodes->n; i++) {
 		const struct node_status *mux = &facts->nodes->items[i];
 		if (mux->role != ROLE_MUX || node_state_parse(mux->state) != NODE_ANNOUNCING ||
 		    sum_talkers(mux) > sum / n / ECMP_PART)
 			continue;
 		const struct node_words w = words_of(mux->role, mux->name);
-		code = findings_add(f, FAULT_MUX_UNUSED, 0, w.object, w.command,
-		                    "routers send it %llu packets a second, while the average mux gets %llu",
-		                    (unsigned long long)sum_talkers(mux), (unsigned long long)(sum / n));
+		TRY(findings_add(f, FAULT_MUX_UNUSED, 0, w.object, w.command,
+		                 "routers send it %llu packets a second, while the average mux gets %llu",
+		                 (unsigned long long)sum_talkers(mux), (unsigned long long)(sum / n)));
 	}
-	return code;
+	return 0;
 }
 
 // ---- hosts, and the ways to them ----
 
-// "1,520 bytes"; a mux of another version does not say how many.
+// Formats the size of a full packet, like "1,520 bytes". A mux of another version does not report that size.
 static const char *format_size(const struct host_path *path, char buf[32])
 {
 	if (path->full_bytes >= 1000)
@@ -224,7 +225,8 @@ static bool lacks_gateway(const struct node_status *host, bool is_ip6)
 	return false;
 }
 
-// Is the path in this state by a fault of the network? A host without an agent or a gateway cannot answer probes.
+// Returns true if a fault of the network has put the path into this state. A host without an agent or a gateway cannot
+// answer probes, so its paths do not count.
 static bool is_path_at_fault(const struct status_facts *facts, const struct host_path *path, enum path_state state)
 {
 	if (path->ip4 != state && path->ip6 != state)
@@ -246,33 +248,32 @@ static int evaluate_tunnel(const struct host_path *path, const struct node_statu
 	return ip_addr_is_unspecified(&a->tunnelled_vip) ? code : findings_advise_holder(f, &a->tunnelled_vip, code);
 }
 
-// For each host that has a path in this state, the first mux that says so and is not cut off itself.
+// Adds a finding for each host that has a path in this state. It quotes the first mux that reports the path and is not
+// cut off itself.
 static int evaluate_paths(const struct status_facts *facts, enum path_state state, struct findings *f)
 {
-	json_t *seen = json_object();
-	int code = 0;
+	json_auto_t *seen = json_object();
 	for (uint32_t i = 0; i < facts->nodes->n; i++) {
 		const struct node_status *mux = &facts->nodes->items[i];
-		for (uint32_t k = 0; code == 0 && k < mux->n_paths && !node_is_cut_off(mux); k++) {
+		for (uint32_t k = 0; k < mux->n_paths && !node_is_cut_off(mux); k++) {
 			const struct host_path *path = &mux->paths[k];
 			if (json_object_get(seen, path->host) != nullptr || !is_path_at_fault(facts, path, state))
 				continue;
 			const uint32_t n_before = f->n;
 			const struct node_status *peer = node_list_lookup(facts->nodes, ROLE_MUX, path->host);
 			if (state == PATH_SILENT && peer != nullptr && peer != mux)
-				code = evaluate_tunnel(path, mux, f);
+				TRY(evaluate_tunnel(path, mux, f));
 			else
-				code = evaluate_path(path, state, mux, f);
+				TRY(evaluate_path(path, state, mux, f));
 			if (f->n > n_before && json_object_set_new(seen, path->host, json_true()) != 0)
-				code = ERR_NO_MEMORY;
+				return ERR_NO_MEMORY;
 		}
 	}
-	json_decref(seen);
-	return code;
+	return 0;
 }
 
-// The hosts whose loss hits more than their own VMs: true for one that is a DIP itself, false for one that forwards for
-// VMs that have moved away.
+// Returns the hosts whose loss affects more than their own VMs. The object maps a host to true if it is a DIP itself,
+// and to false if it forwards for VMs that have moved away.
 static json_t *find_affected(const struct store *state)
 {
 	json_t *hosts = json_object();
@@ -328,7 +329,8 @@ static struct diagnosis diagnose_host(const struct status_facts *facts, const st
 	return (struct diagnosis){ "", nullptr };
 }
 
-// The other findings about that server follow from this one, which comes last so far.
+// Rewrites the last finding to say that the server is down, and makes it the cause of the other findings about that
+// server.
 static void report_server_down(const char *name, struct findings *f)
 {
 	struct finding *last = &f->items[f->n - 1];
@@ -391,45 +393,43 @@ static int evaluate_host(const struct status_facts *facts, const json_t *affecte
 	return findings_advise(f, d.repair, code);
 }
 
-// What the node knows to be wrong with itself.
+// Adds a finding for each alarm that the node reports about itself.
 static int evaluate_troubles(const struct node_status *node, const struct node_words *w, struct findings *f)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < node->n_troubles; i++) {
+	for (uint32_t i = 0; i < node->n_troubles; i++) {
 		const struct trouble *t = &node->troubles[i];
 		char router[NAME_BYTES];
 		if (trouble_is(t, TROUBLE_GATEWAY_DRAINED)) // it is a note
 			continue;
 		if (trouble_is(t, TROUBLE_PATH_LOSSY) || trouble_is(t, TROUBLE_PACKETS_TOO_BIG))
 			continue; // evaluate_loss and evaluate_routers compare the muxes
-		code = findings_add(f, fault_parse(t->what), t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause);
+		TRY(findings_add(f, fault_parse(t->what), t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause));
 		evaluate_name_router(node, t, router);
-		if (findings_blame(f, router, code) != 0)
-			break;
+		TRY(findings_blame(f, router, 0));
 		struct finding *added = &f->items[f->n - 1];
 		memcpy(added->what, t->what, sizeof t->what); // a newer program's word has no row
 		if (node->n_troubles == TROUBLES_MAX)
 			prose_append(added->text, sizeof added->text, " (it reports only its first %d troubles)", TROUBLES_MAX);
 	}
-	return code;
+	return 0;
 }
 
 int evaluate_nodes(const struct status_facts *facts, struct findings *f)
 {
 	static const enum path_state faults[] = { PATH_SILENT, PATH_HOST_ONLY, PATH_SMALL_ONLY };
-	json_t *affected = find_affected(facts->state);
-	int code = evaluate_muxes_together(facts, f);
-	for (uint32_t i = 0; code == 0 && i < facts->nodes->n; i++) {
+	json_auto_t *affected = find_affected(facts->state);
+	TRY(evaluate_muxes_together(facts, f));
+	for (uint32_t i = 0; i < facts->nodes->n; i++) {
 		const struct node_status *node = &facts->nodes->items[i];
 		const struct node_words w = words_of(node->role, node->name);
-		code = node->role == ROLE_MUX ? evaluate_mux(facts, node, f) : evaluate_host(facts, affected, node, f);
-		if (code == 0)
-			code = evaluate_troubles(node, &w, f);
-		if (code == 0)
-			code = evaluate_certificate(f, node->counters, node->n_counters, w.object, w.command);
+		if (node->role == ROLE_MUX)
+			TRY(evaluate_mux(facts, node, f));
+		else
+			TRY(evaluate_host(facts, affected, node, f));
+		TRY(evaluate_troubles(node, &w, f));
+		TRY(evaluate_certificate(f, node->counters, node->n_counters, w.object, w.command));
 	}
-	json_decref(affected);
-	for (size_t i = 0; code == 0 && i < countof(faults); i++)
-		code = evaluate_paths(facts, faults[i], f);
-	return code != 0 || facts->is_partial ? code : evaluate_ecmp(facts, f);
+	for (size_t i = 0; i < countof(faults); i++)
+		TRY(evaluate_paths(facts, faults[i], f));
+	return facts->is_partial ? 0 : evaluate_ecmp(facts, f);
 }

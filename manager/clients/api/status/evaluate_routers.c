@@ -1,5 +1,6 @@
 // Sums up what several nodes report about one router, so that its fault is one finding. The nodes' own findings stay in
 // the list as its effects.
+#include "common/base/scope.h"
 #include "common/model/event_object.h"
 #include "manager/clients/api/status/evaluate.h"
 
@@ -68,52 +69,46 @@ static json_int_t count_node(json_t *counts, const char *router)
 static int add_too_big(const struct node_status *mux, json_t *quoted, struct findings *f)
 {
 	char command[96];
-	int code = 0;
 	text_format(command, sizeof command, "mux show %s", mux->name);
-	for (const struct trouble *t = mux->troubles; code == 0 && t < mux->troubles + mux->n_troubles; t++) {
+	for (const struct trouble *t = mux->troubles; t < mux->troubles + mux->n_troubles; t++) {
 		if (!trouble_is(t, TROUBLE_PACKETS_TOO_BIG) || count_node(quoted, t->object) > 1)
 			continue;
-		code = findings_add(f, FAULT_PACKETS_TOO_BIG, t->since_ms, t->object, command, "%s", t->cause);
-		code = findings_explain(f, t->object, code);
+		TRY(findings_add(f, FAULT_PACKETS_TOO_BIG, t->since_ms, t->object, command, "%s", t->cause));
+		TRY(findings_explain(f, t->object, 0));
 	}
-	return code;
+	return 0;
 }
 
-// A single node may just have lost its own link, so it keeps its own findings.
+// Adds a finding for each router that several nodes have lost. A single node may just have lost its own link, so it
+// keeps its own findings.
 static int add_lost_routers(const struct node_list *nodes, json_t *counts, struct findings *f)
 {
 	char router[NAME_BYTES];
 	char command[96];
-	int code = 0;
-	for (const struct node_status *node = nodes->items; code == 0 && node < nodes->items + nodes->n; node++) {
+	for (const struct node_status *node = nodes->items; node < nodes->items + nodes->n; node++) {
 		const json_int_t n = name_lost_router(node, router) ? json_integer_value(json_object_get(counts, router)) : 0;
 		if (n < 2)
 			continue;
 		json_object_del(counts, router);
 		const char *kind = node->role == ROLE_MUX ? "mux" : "host";
 		text_format(command, sizeof command, "%s show %s", kind, node->name);
-		code = findings_add(f, FAULT_ROUTER_DOWN, 0, router, command, "%lld nodes get no answer from it, such as %s %s",
-		                    n, kind, node->name);
-		code = findings_explain(f, router, code);
+		TRY(findings_add(f, FAULT_ROUTER_DOWN, 0, router, command, "%lld nodes get no answer from it, such as %s %s", n,
+		                 kind, node->name));
+		TRY(findings_explain(f, router, 0));
 	}
-	return code;
+	return 0;
 }
 
 int evaluate_routers(const struct status_facts *facts, struct findings *f)
 {
 	const struct node_list *nodes = facts->nodes;
 	char router[NAME_BYTES];
-	json_t *quoted = json_object();
-	json_t *lost = json_object();
-	int code = 0;
-	for (const struct node_status *node = nodes->items; code == 0 && node < nodes->items + nodes->n; node++) {
+	json_auto_t *quoted = json_object();
+	json_auto_t *lost = json_object();
+	for (const struct node_status *node = nodes->items; node < nodes->items + nodes->n; node++) {
 		if (name_lost_router(node, router))
 			(void)count_node(lost, router);
-		code = add_too_big(node, quoted, f);
+		TRY(add_too_big(node, quoted, f));
 	}
-	if (code == 0)
-		code = add_lost_routers(nodes, lost, f);
-	json_decref(quoted);
-	json_decref(lost);
-	return code;
+	return add_lost_routers(nodes, lost, f);
 }

@@ -1,3 +1,4 @@
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
 #include "common/model/value_text.h"
@@ -7,8 +8,8 @@
 #include "manager/clients/api/facts/vm_address.h"
 #include "manager/core/state/vip_health.h"
 
-// "10.1.1.11 detached", "10.1.1.11 unhealthy since ...: tcp 8080: connection refused": the first DIP of the endpoint that gets nothing.
-// Returns its repair, or NULL for the usual one.
+// Describes the first DIP of the endpoint that gets no connections, like "10.1.1.11 detached" or "10.1.1.11 unhealthy
+// since ...: tcp 8080: connection refused". Returns the repair for that DIP, or null if the usual repair applies.
 static const char *describe_dips(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
                                  bool names_standbys, char *buf, size_t size)
 {
@@ -43,7 +44,8 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 	return repair;
 }
 
-// The first of the hosts whose loss explains all that the endpoint lacks. NULL: it has another fault, too.
+// Returns the first gone host of the endpoint's DIPs, if gone hosts explain all its faulty DIPs. Returns null if the
+// endpoint has another fault too.
 static const char *find_gone_host(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
 {
 	const char *host = nullptr;
@@ -68,7 +70,8 @@ static const char *describe_new_connections(const struct endpoint_verdict *v)
 	           : "no backend is available, so new connections go to the same backends as before";
 }
 
-// Of an endpoint that still has eligible DIPs. An unhealthy DIP keeps its finding only if the leader has ejected it.
+// Returns true if the leader has ejected a DIP of the endpoint, which must still have eligible DIPs. An unhealthy DIP
+// keeps its traffic finding only if the leader has ejected it.
 static bool has_outlier(const struct status_facts *facts, const struct vip_config *vip, const struct endpoint *e)
 {
 	const struct traffic_key key = { .vip = vip->vip, .port = e->port, .protocol = e->protocol };
@@ -143,11 +146,11 @@ static int add_withdrawn(const struct status_facts *facts, const struct vip_conf
 		f, "repair or add a backend. For a withdrawal to work, keep the VIP outside the muxes' routes.prefixes", code);
 }
 
-// What an operator has taken away is not a fault; what managers did because of a flood is.
+// Adds a finding for each VIP that the managers have black-holed or diverted because of a flood. An operator's own mark
+// is not a fault.
 static int evaluate_marks(const struct paged_array *marks, const char *word, struct findings *f)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < marks->n; i++) {
+	for (uint32_t i = 0; i < marks->n; i++) {
 		const struct store_mark *m = store_mark_at(marks, i);
 		char addr[IP_ADDR_TEXT_BYTES];
 		char object[80];
@@ -157,10 +160,10 @@ static int evaluate_marks(const struct paged_array *marks, const char *word, str
 		ip_addr_format(&m->key.addr, addr);
 		text_format(object, sizeof object, "vip %s", addr);
 		text_format(command, sizeof command, "vip show %s", addr);
-		code = findings_add(f, FAULT_VIP_AWAY, m->info.since_ms, object, command, "the managers have %s it: %s", word,
-		                    m->info.cause);
+		TRY(findings_add(f, FAULT_VIP_AWAY, m->info.since_ms, object, command, "the managers have %s it: %s", word,
+		                 m->info.cause));
 	}
-	return code;
+	return 0;
 }
 
 // Only a mux on a shared uplink names a tunnelled VIP, and only such a mux can have backends on its own server.
@@ -173,7 +176,7 @@ static bool may_stay_at_holder(const struct status_facts *facts, const struct ip
 	return false;
 }
 
-static int judge_traffic(const struct status_facts *facts, const struct traffic_finding *t, struct findings *f)
+static int evaluate_traffic(const struct status_facts *facts, const struct traffic_finding *t, struct findings *f)
 {
 	char object[80];
 	char command[96];
@@ -196,37 +199,35 @@ static int evaluate_pool(const struct pool *pool, struct findings *f)
 {
 	char object[80];
 	char command[96];
-	int code = 0;
 	text_format(object, sizeof object, "pool %s", pool->name);
 	text_format(command, sizeof command, "pool show %s", pool->name);
-	for (int i = 0; code == 0 && i < 2; i++) {
+	for (int i = 0; i < 2; i++) {
 		const struct pool_usage *u = &pool->usage[i];
 		if (u->n_addrs > 1 && u->n_free == 0)
-			code = findings_add(f, FAULT_POOL_FULL, 0, object, command,
-			                    "no IPv%d address is free: %llu used, %llu resting", i == 0 ? 4 : 6,
-			                    (unsigned long long)u->n_used, (unsigned long long)u->n_resting);
+			TRY(findings_add(f, FAULT_POOL_FULL, 0, object, command,
+			                 "no IPv%d address is free: %llu used, %llu resting", i == 0 ? 4 : 6,
+			                 (unsigned long long)u->n_used, (unsigned long long)u->n_resting));
 	}
-	return code;
+	return 0;
 }
 
 int evaluate_vips(const struct status_facts *facts, struct findings *f)
 {
 	const struct store *state = facts->state;
-	int code = evaluate_marks(&state->blackholed_vips, "withdrawn", f);
-	if (code == 0)
-		code = evaluate_marks(&state->diverted_vips, "diverted", f);
-	for (uint32_t i = 0; code == 0 && i < facts->failing.n; i++)
-		code = judge_traffic(facts, &facts->failing.items[i], f);
-	for (uint32_t i = 0; code == 0 && i < state->pools.n; i++)
-		code = evaluate_pool(store_at(&state->pools, i), f);
-	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
+	TRY(evaluate_marks(&state->blackholed_vips, "withdrawn", f));
+	TRY(evaluate_marks(&state->diverted_vips, "diverted", f));
+	for (uint32_t i = 0; i < facts->failing.n; i++)
+		TRY(evaluate_traffic(facts, &facts->failing.items[i], f));
+	for (uint32_t i = 0; i < state->pools.n; i++)
+		TRY(evaluate_pool(store_at(&state->pools, i), f));
+	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
-		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)
-			code = evaluate_endpoint(facts, vip, &vip->endpoints[k], f);
-		if (code == 0 && generations_is_withdrawn(state, vip))
-			code = add_withdrawn(facts, vip, f);
-		if (code == 0 && vip_config_has_vm(vip))
-			code = evaluate_vm(state, vip, f);
+		for (uint32_t k = 0; k < vip->n_endpoints; k++)
+			TRY(evaluate_endpoint(facts, vip, &vip->endpoints[k], f));
+		if (generations_is_withdrawn(state, vip))
+			TRY(add_withdrawn(facts, vip, f));
+		if (vip_config_has_vm(vip))
+			TRY(evaluate_vm(state, vip, f));
 	}
-	return code;
+	return 0;
 }

@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "common/base/prose.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/model/event_object.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/status/evaluate.h"
@@ -98,10 +99,11 @@ int findings_explain(struct findings *f, const char *culprit, int code)
 	return findings_blame(f, culprit, code);
 }
 
-// One cause has one repair. Its effects stay in the list, because scripts and alerts look for their kinds.
+// Links each effect to the finding that causes it, and gives it the repair of that cause. The effects stay in the list,
+// because scripts and alerts look for their kinds.
 static void link_effects(struct findings *f)
 {
-	json_t *down = json_object();
+	json_auto_t *down = json_object();
 	for (uint32_t i = 0; i < f->n; i++)
 		if (f->items[i].is_of_culprit)
 			json_object_set_new(down, f->items[i].culprit, json_integer(i));
@@ -114,7 +116,6 @@ static void link_effects(struct findings *f)
 		memcpy(effect->repair, cause->repair, sizeof effect->repair);
 		effect->is_summed_up = cause->kind == &fault_rows[FAULT_ROUTER_DOWN];
 	}
-	json_decref(down);
 }
 
 const char *findings_manager_repair(const struct error *why)
@@ -147,34 +148,26 @@ static int compare_findings(const void *a, const void *b)
 
 int findings_make(const struct status_facts *facts, struct findings *ret_findings)
 {
-	struct findings f = {};
-	int code = evaluate_managers(facts, &f);
-	if (code == 0 && facts->state != nullptr)
-		code = evaluate_nodes(facts, &f);
-	if (code == 0 && facts->state != nullptr)
-		code = evaluate_loss(facts, &f);
-	if (code == 0 && facts->state != nullptr)
-		code = evaluate_routers(facts, &f);
-	if (code == 0 && facts->state != nullptr)
-		code = evaluate_announcing(facts, &f);
-	if (code == 0 && facts->state != nullptr)
-		code = facts->live != nullptr ? evaluate_live_vips(facts, &f) : evaluate_vips(facts, &f);
-	if (code == 0 && facts->networks != nullptr)
-		code = evaluate_networks(facts, &f);
-	if (code == 0)
-		code = evaluate_clocks(facts, &f);
-	if (code == 0 && facts->state != nullptr)
-		code = evaluate_isolation(facts, &f);
-	if (code != 0) {
-		findings_fini(&f);
-		return code;
+	SCOPED(findings_fini) struct findings f = {};
+	TRY(evaluate_managers(facts, &f));
+	if (facts->state != nullptr) {
+		TRY(evaluate_nodes(facts, &f));
+		TRY(evaluate_loss(facts, &f));
+		TRY(evaluate_routers(facts, &f));
+		TRY(evaluate_announcing(facts, &f));
+		TRY(facts->live != nullptr ? evaluate_live_vips(facts, &f) : evaluate_vips(facts, &f));
 	}
-	if (facts->state != nullptr)
+	if (facts->networks != nullptr)
+		TRY(evaluate_networks(facts, &f));
+	TRY(evaluate_clocks(facts, &f));
+	if (facts->state != nullptr) {
+		TRY(evaluate_isolation(facts, &f));
 		findings_name_vips(&f, facts->state);
+	}
 	link_effects(&f);
 	if (f.n > 0)
 		qsort(f.items, f.n, sizeof *f.items, compare_findings);
-	*ret_findings = f;
+	*ret_findings = TAKE(f);
 	return 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/model/node_state.h"
 #include "common/tls/credentials.h"
@@ -15,7 +16,8 @@
 
 #define MANAGER_ANSWER_MS 2000 // a manager that takes longer counts as unreachable
 
-// A tenant's overview says nothing about followers, so the open connection spares it a TLS handshake with each manager.
+// Fills the view from the open connection, and returns true if that leads to the leader and the caller is a tenant. A
+// tenant's overview says nothing about followers, so this spares it a TLS handshake with each manager.
 static bool ask_leader_alone(struct client *c, struct cluster_view *view)
 {
 	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
@@ -47,28 +49,32 @@ static int ask_managers(struct api_call *call, enum gather_extent extent, struct
 	return code;
 }
 
-// The exceptions and the totals. A reader who gets no totals counts what it sees.
+// Fetches the VIPs that have a fault, and the totals. If the caller gets no totals, all its VIPs and DIPs are fetched,
+// so that they can be counted.
 static int get_all_vips(struct api_call *call, struct status_facts *facts)
 {
-	int code =
+	const int code =
 		api_query(call, (struct query){ .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS | WITH_POLICY });
 	facts->totals = client_totals(call->client);
-	if (code == 0 && !facts->totals.is_known)
-		code = api_query_more(call, query_all(OBJECT_VIP, WITH_DIPS));
-	if (code == 0 && !facts->totals.is_known)
-		code = api_query_more(call, query_all(OBJECT_DIP, 0));
-	return code != 0 ? code : traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err);
+	if (code != 0)
+		return code;
+	if (!facts->totals.is_known) {
+		TRY(api_query_more(call, query_all(OBJECT_VIP, WITH_DIPS)));
+		TRY(api_query_more(call, query_all(OBJECT_DIP, 0)));
+	}
+	return traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err);
 }
 
-// A new leader needs several requests to grade all VIPs.
+// Asks for the counts of VIPs by health until the leader has them. A new leader needs several requests to grade all
+// VIPs.
 static int request_counts(struct api_call *call, struct message *ret_reply)
 {
 	const struct message request = { .type = MESSAGE_FINDINGS_REQUEST, .findings_request.wants_census = true };
 	const uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + call->managers->timeout_ms;
 	do {
-		const int code = client_request(call->client, &request, MESSAGE_FINDINGS_REPLY, ret_reply, &call->err);
-		if (code != 0 || ret_reply->findings.census.is_known)
-			return code;
+		TRY(client_request(call->client, &request, MESSAGE_FINDINGS_REPLY, ret_reply, &call->err));
+		if (ret_reply->findings.census.is_known)
+			return 0;
 		message_fini(ret_reply);
 	} while (clock_ms(CLOCK_MONOTONIC) < end_ms);
 	return error_because(&call->err, REASON_BUSY, "the leader is still counting the VIPs; try again");
@@ -78,8 +84,7 @@ static int get_worst_vips(struct api_call *call, struct status_facts *facts)
 {
 	const struct cluster_reply *leader = cluster_view_best(facts->managers);
 	struct message reply;
-	if (request_counts(call, &reply) != 0)
-		return call->err.code;
+	TRY(request_counts(call, &reply));
 	const struct vip_grade_counts *census = &reply.findings.census;
 	const struct query worst = {
 		.kind = OBJECT_VIP, .by = QUERY_KEY, .with = WITH_DIPS, .n_addrs = census->n_worst, .addrs = census->worst
@@ -106,7 +111,8 @@ static void get_events(struct gathering *g, struct api_call *call)
 		g->facts.events = &g->events;
 }
 
-// The muxes' addresses show which programs share a server. That matters only if one of them is missing.
+// Returns true if a manager or mux is missing. Only then are the muxes' addresses needed, which show which programs
+// share a server.
 static bool misses_program(const struct cluster_view *managers, const struct node_list *nodes)
 {
 	const struct cluster_reply *leader = cluster_view_best(managers);
@@ -118,18 +124,18 @@ static bool misses_program(const struct cluster_view *managers, const struct nod
 	return is_missing;
 }
 
-// A query of its own, because the list of nodes has ended those for the state.
+// Adds the muxes to call->state. This needs a separate store, because the request for the nodes has ended the series of
+// queries for call->state.
 static int add_muxes(struct api_call *call)
 {
-	struct store muxes = {};
-	int code = client_query(call->client, query_all(OBJECT_MUX, 0), &muxes, &call->err);
-	for (uint32_t i = 0; code == 0 && i < muxes.muxes.n; i++) {
+	SCOPED(store_fini) struct store muxes = {};
+	TRY(client_query(call->client, query_all(OBJECT_MUX, 0), &muxes, &call->err));
+	for (uint32_t i = 0; i < muxes.muxes.n; i++) {
 		struct change put = { .key = object_key_of(OBJECT_MUX, store_mux(&muxes, i)), .node = *store_mux(&muxes, i) };
 		if (store_apply(&call->state, &put) != 0)
-			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+			return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	}
-	store_fini(&muxes);
-	return code;
+	return 0;
 }
 
 // If the query fails, the networks stay without findings.
@@ -146,7 +152,8 @@ static void get_networks(struct gathering *g, struct api_call *call, enum gather
 	g->facts.silent_resolvers = client_last_page(call->client)->silent_resolvers;
 }
 
-// Where the muxes report a whole range of addresses, only the list of all VIPs shows how many that concerns.
+// Lists the VIPs that may have a fault. If the muxes report a whole range of addresses, only the list of all VIPs shows
+// which VIPs are affected.
 static int list_suspects(struct gathering *g, struct api_call *call)
 {
 	const struct vip_facts facts = status_facts_of_vips(&g->facts);
@@ -170,36 +177,33 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	struct nodes_request nodes = { .detail = DETAIL_BRIEF };
 	if (extent == GATHER_WORST) // muxes list their unused VIPs from this address on
 		memset(&nodes.arrivals_of, 0xff, sizeof nodes.arrivals_of);
-	int code = extent == GATHER_ALL ? get_all_vips(call, facts) : get_worst_vips(call, facts);
-	if (code == 0)
-		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
-	if (code == 0)
-		code = api_query_more(call, query_all(OBJECT_POOL, 0));
+	TRY(extent == GATHER_ALL ? get_all_vips(call, facts) : get_worst_vips(call, facts));
+	TRY(api_query_more(call, query_all(OBJECT_HOST_GONE, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_POOL, 0)));
 	facts->nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
-	if (code == 0)
-		code = client_list_nodes(call->client, &nodes, &call->nodes, &call->err);
+	TRY(client_list_nodes(call->client, &nodes, &call->nodes, &call->err));
 	facts->nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
-	if (code == 0 && !facts->is_partial && misses_program(g->managers, &call->nodes))
-		code = add_muxes(call);
-	if (code != 0)
-		return code;
+	if (!facts->is_partial && misses_program(g->managers, &call->nodes))
+		TRY(add_muxes(call));
 	facts->state = &call->state;
 	facts->nodes = &call->nodes;
 	facts->failing = call->failing;
 	facts->live = client_live_view(call->client);
 	facts->copy = client_copy_source(call->client);
-	if (list_suspects(g, call) != 0 || facts->live != nullptr)
-		return call->err.code;
+	TRY(list_suspects(g, call));
+	if (facts->live != nullptr)
+		return 0;
 	get_events(g, call);
 	get_networks(g, call, extent);
 	return 0;
 }
 
-// Clients can fail at a VIP against which the state says nothing, so the leader has not sent it. If it does not send it
-// now either, the finding only lacks the name.
+// Fetches the names of VIPs that have findings but are not in the state. Clients can fail at a VIP whose stored state
+// shows no fault, so the leader has not sent that VIP. If this query does not bring it either, the finding only lacks
+// the name.
 static void name_other_vips(struct api_call *call, struct findings *f)
 {
-	struct addr_list vips = {};
+	SCOPED(addr_list_fini) struct addr_list vips = {};
 	struct error err = {};
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < f->n; i++) {
@@ -210,7 +214,6 @@ static void name_other_vips(struct api_call *call, struct findings *f)
 	const struct query query = { .kind = OBJECT_VIP, .by = QUERY_KEY, .n_addrs = vips.n, .addrs = vips.items };
 	if (vips.n > 0 && client_query(call->client, query, &call->troubled, &err) == 0)
 		findings_name_vips(f, &call->troubled);
-	addr_list_fini(&vips);
 }
 
 static bool is_copy_offered(const struct cluster_view *view)
@@ -231,11 +234,11 @@ static int ask_state(struct gathering *g, struct api_call *call, enum gather_ext
 	if (!is_copy_offered(g->managers))
 		return 0;
 	client_accept_copy(call->client, true);
-	int code = ask_leader(g, call, GATHER_ALL);
-	if (code == 0 && g->facts.live == nullptr) {
-		code = ask_managers(call, extent, g->managers);
-		g->facts.managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
-	}
+	TRY(ask_leader(g, call, GATHER_ALL));
+	if (g->facts.live != nullptr)
+		return 0;
+	const int code = ask_managers(call, extent, g->managers);
+	g->facts.managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
 	return code;
 }
 
@@ -248,8 +251,7 @@ int gathering_init(struct gathering *g, struct api_call *call, enum gather_exten
 	facts->managers = g->managers;
 	facts->own = caller_has_token(call) ? nullptr : credentials_certificate(call->managers->credentials);
 	facts->managers_asked.from_ms = clock_ms(CLOCK_REALTIME);
-	if (ask_managers(call, extent, g->managers) != 0)
-		return call->err.code;
+	TRY(ask_managers(call, extent, g->managers));
 	facts->managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
 	facts->is_partial = cluster_reply_is_filtered(cluster_view_best(g->managers));
 	const int code = ask_state(g, call, extent);

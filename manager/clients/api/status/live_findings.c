@@ -1,8 +1,10 @@
 // The findings about VIPs while there is no leader.
+#include "common/base/scope.h"
 #include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/rpc/live_view.h"
 
-// `e` is NULL for a verdict on the whole VIP.
+// Adds a finding unless the verdict is good. The verdict is about the endpoint `e`, or about the VIP itself if `e` is
+// null.
 static int report_verdict(const struct vip_config *vip, const struct endpoint *e, struct live_verdict verdict,
                           enum fault_type if_down, struct findings *f)
 {
@@ -28,18 +30,17 @@ static int evaluate_vip(const struct status_facts *facts, const struct vip_confi
 	const struct live_view *v = facts->live;
 	if (live_view_address(v, facts->state, vip).grade != LIVE_SERVED)
 		return report_verdict(vip, nullptr, live_view_vip(v, facts->state, vip), FAULT_VIP_UNANNOUNCED, f);
-	int code = report_verdict(vip, nullptr, live_view_vm(v, facts->state, vip), FAULT_VM_DOWN, f);
-	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++) {
+	TRY(report_verdict(vip, nullptr, live_view_vm(v, facts->state, vip), FAULT_VM_DOWN, f));
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
-		code = report_verdict(vip, e, live_view_endpoint(v, facts->state, vip, e), FAULT_ENDPOINT_DOWN, f);
+		TRY(report_verdict(vip, e, live_view_endpoint(v, facts->state, vip, e), FAULT_ENDPOINT_DOWN, f));
 	}
-	return code;
+	return 0;
 }
 
 int evaluate_live_vips(const struct status_facts *facts, struct findings *f)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < facts->state->vips.n; i++)
-		code = evaluate_vip(facts, store_vip(facts->state, i), f);
-	return code;
+	for (uint32_t i = 0; i < facts->state->vips.n; i++)
+		TRY(evaluate_vip(facts, store_vip(facts->state, i), f));
+	return 0;
 }

@@ -1,3 +1,4 @@
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/status/evaluate.h"
 #include "manager/core/networks/dependencies.h"
@@ -23,7 +24,7 @@ static int add_dependency(const struct store *store, const struct network *n, co
 	return findings_blame(f, gone != nullptr ? gone->key.name : nullptr, code);
 }
 
-// One finding stands for all routes through a VM.
+// Returns true if an earlier route has the same next hop. One finding stands for all routes through a VM.
 static bool is_repeated(const struct network *n, const struct network_route *route)
 {
 	for (const struct network_route *r = n->routes; route != nullptr && r < route; r++)
@@ -43,18 +44,17 @@ static int add_silent_resolver(const struct ip_addr *address, struct findings *f
 int evaluate_networks(const struct status_facts *facts, struct findings *f)
 {
 	const struct store *store = facts->networks;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < store->settings.n_resolvers; i++)
+	for (uint32_t i = 0; i < store->settings.n_resolvers; i++)
 		if ((facts->silent_resolvers >> i & 1) != 0)
-			code = add_silent_resolver(&store->settings.resolvers[i].address, f);
+			TRY(add_silent_resolver(&store->settings.resolvers[i].address, f));
 	for (uint32_t i = 0; i < store->networks.n; i++) {
 		const struct network *n = store_at(&store->networks, i);
 		struct dependency d;
-		for (uint32_t cursor = 0; code == 0 && dependencies_next(n, &cursor, &d);) {
+		for (uint32_t cursor = 0; dependencies_next(n, &cursor, &d);) {
 			const char *problem = dependency_problem(store, &d);
 			if (problem != nullptr && !is_repeated(n, d.route))
-				code = add_dependency(store, n, &d, problem, f);
+				TRY(add_dependency(store, n, &d, problem, f));
 		}
 	}
-	return code;
+	return 0;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/status/cluster_map.h"
 #include "manager/clients/api/status/cluster_notes.h"
 #include "manager/clients/api/status/gather.h"
@@ -11,7 +12,8 @@
 
 #define BUSIEST_MAX 10
 
-// One mux or manager is the operator's concern. If a tenant suffers, there is a finding about all muxes, all managers or its VIP.
+// Removes the findings about single muxes and managers, which concern only the operator. If a tenant is affected, there
+// is a finding about all muxes, all managers or its VIP.
 static void drop_infrastructure(struct findings *f)
 {
 	uint32_t n = 0;
@@ -51,14 +53,15 @@ json_t *overview_make(const struct status_facts *facts, struct findings *finding
 	return o;
 }
 
-// A tenant does not see a host's counters, but it sees the rows of its own VIPs. Naming them keeps those of others out of the page.
+// Asks the hosts for the traffic rows of a tenant's VIPs, since a tenant does not see a host's counters. The request
+// names these VIPs, which keeps the rows of other tenants out of the page.
 static int ask_rows(struct api_call *call, uint32_t n_vips, struct node_list *ret_hosts)
 {
 	struct ip_addr vips[TRAFFIC_ASK_VIPS_MAX];
 	struct nodes_request which = { .role = ROLE_AGENT, .detail = DETAIL_BRIEF, .traffic = { .page = 1, .vips = vips } };
 	struct store own = {};
-	if (n_vips <= TRAFFIC_ASK_VIPS_MAX && client_query(call->client, query_all(OBJECT_VIP, 0), &own, &call->err) != 0)
-		return call->err.code;
+	if (n_vips <= TRAFFIC_ASK_VIPS_MAX)
+		TRY(client_query(call->client, query_all(OBJECT_VIP, 0), &own, &call->err));
 	for (uint32_t i = 0; i < own.vips.n && i < TRAFFIC_ASK_VIPS_MAX; i++)
 		vips[which.traffic.n_vips++] = store_vip(&own, i)->vip;
 	store_fini(&own);
@@ -66,7 +69,7 @@ static int ask_rows(struct api_call *call, uint32_t n_vips, struct node_list *re
 	return client_list_nodes(call->client, &which, ret_hosts, &call->err);
 }
 
-// The list stays empty if there are too many to ask.
+// Asks the hosts for the traffic that the map shows. The list stays empty if there are too many hosts to ask.
 static int ask_hosts(struct api_call *call, const struct status_facts *facts, struct node_list *ret_hosts)
 {
 	const struct nodes_request which = { .role = ROLE_AGENT, .detail = DETAIL_NONZERO };
@@ -89,7 +92,7 @@ static json_t *make_busy_vip(const struct vip_config *vip, const struct vip_load
 	                 (json_int_t)dropped_pps);
 }
 
-// It replaces call->state.
+// Adds the busiest VIPs to the overview. This replaces call->state.
 static int put_busiest(struct api_call *call, json_t *overview)
 {
 	struct ip_addr vips[BUSIEST_MAX];
@@ -113,16 +116,10 @@ static int put_busiest(struct api_call *call, json_t *overview)
 
 int overview_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct node_list hosts = {};
-	struct gathering g;
-	int code = gathering_init(&g, call, GATHER_WORST);
-	if (code == 0)
-		code = ask_hosts(call, &g.facts, &hosts);
-	if (code == 0) {
-		*ret_result = overview_make(&g.facts, &g.findings, &hosts);
-		code = put_busiest(call, *ret_result);
-	}
-	node_list_fini(&hosts);
-	gathering_fini(&g);
-	return code;
+	SCOPED(gathering_fini) struct gathering g = {};
+	SCOPED(node_list_fini) struct node_list hosts = {};
+	TRY(gathering_init(&g, call, GATHER_WORST));
+	TRY(ask_hosts(call, &g.facts, &hosts));
+	*ret_result = overview_make(&g.facts, &g.findings, &hosts);
+	return put_busiest(call, *ret_result);
 }

@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/schema.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
@@ -14,14 +15,14 @@
 
 #define HOSTS_FOR_PREFIXES 200 // from so many on, telling every agent of every host costs noticeably
 
-// VIPs that use a DIP of another tenant: an operator wrote the pair, or it was stored before DIPs had owners.
-// That is not a fault.
+// Lists the VIPs that use a DIP of another tenant. That is not a fault: an operator wrote the pair, or it was stored
+// before DIPs had owners.
 static json_t *make_foreign_dips(const struct store *state)
 {
 	json_t *list = json_array();
 	for (uint32_t i = 0; state != nullptr && state->policies.n > 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
-		struct addr_list dips = {};
+		SCOPED(addr_list_fini) struct addr_list dips = {};
 		const int code = addr_list_of_dips(vip, &dips);
 		for (uint32_t k = 0; code == 0 && k < dips.n; k++) {
 			const char *owner = store_owner(state, &dips.items[k]);
@@ -31,7 +32,6 @@ static json_t *make_foreign_dips(const struct store *state)
 				                      json_pack("{s:o, s:s, s:o, s:s}", "vip", json_from_addr(&vip->vip), "tenant",
 				                                vip->tenant, "dip", json_from_addr(&dips.items[k]), "owner", owner));
 		}
-		addr_list_fini(&dips);
 	}
 	return list;
 }
@@ -127,7 +127,7 @@ static void describe_hosts(json_t *hosts, const struct status_facts *facts, cons
 
 static void describe_vips(json_t *vips, const struct status_facts *facts)
 {
-	struct unused_vips u = {};
+	SCOPED(unused_vips_fini) struct unused_vips u = {};
 	json_t *unused = json_array();
 	unused_vips_add(&u, facts->nodes, facts->state);
 	for (uint32_t i = 0; i < u.vips.n; i++)
@@ -138,7 +138,6 @@ static void describe_vips(json_t *vips, const struct status_facts *facts)
 	json_object_set_new(vips, "without_packets", unused);
 	json_object_set_new(vips, "more_without_packets", json_boolean(u.may_be_more));
 	json_object_set_new(vips, "advice", u.vips.n > 0 ? unused_vips_make_advice(&u) : json_array());
-	unused_vips_fini(&u);
 }
 
 static json_t *make_first_certificate(const struct status_summary *s)
@@ -164,15 +163,12 @@ json_t *status_json_make(const struct status_facts *facts, const struct findings
                          struct list_printer *printer)
 {
 	struct status_summary s;
-	json_t *list = json_array();
+	json_auto_t *list = json_array();
 	status_summarise(facts, &s);
-	for (uint32_t i = 0; i < findings->n; i++) {
-		if (!api_list_append(printer, &list, status_json_finding(&findings->items[i]))) {
-			json_decref(list);
+	for (uint32_t i = 0; i < findings->n; i++)
+		if (!api_list_append(printer, &list, status_json_finding(&findings->items[i])))
 			return nullptr;
-		}
-	}
-	json_t *document = json_pack("{s:b, s:o}", "well", findings->n == 0, "findings", list);
+	json_t *document = json_pack("{s:b, s:o}", "well", findings->n == 0, "findings", TAKE(list));
 	status_json_put_counts(document, &s, facts->state != nullptr);
 	if (facts->state != nullptr) {
 		describe_hosts(json_object_get(document, "hosts"), facts, &s);

@@ -1,3 +1,4 @@
+#include "common/base/scope.h"
 #include "manager/clients/api/status/gather.h"
 #include "manager/clients/api/status/overview.h"
 #include "manager/clients/api/status/status_json.h"
@@ -5,12 +6,10 @@
 
 static int show_status(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct gathering g;
-	const int code = gathering_init(&g, call, GATHER_ALL);
-	if (code == 0)
-		*ret_result = status_json_make(&g.facts, &g.findings, call->printer);
-	gathering_fini(&g);
-	return code;
+	SCOPED(gathering_fini) struct gathering g = {};
+	TRY(gathering_init(&g, call, GATHER_ALL));
+	*ret_result = status_json_make(&g.facts, &g.findings, call->printer);
+	return 0;
 }
 
 static const struct shape shapes[] = {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 static int compare_sources(const void *a, const void *b)
 {
@@ -12,7 +13,7 @@ static int compare_sources(const void *a, const void *b)
 	return x->pps != y->pps ? (x->pps < y->pps ? 1 : -1) : ip_addr_compare(&x->addr, &y->addr);
 }
 
-// The heaviest of both.
+// Merges the sources of `load` into `sum`, and keeps the heaviest.
 static void add_sources(struct vip_load *sum, const struct vip_load *load)
 {
 	struct source_load all[2 * LOAD_SOURCES_MAX];
@@ -109,8 +110,7 @@ int top_show(struct api_call *call, json_t *args, json_t **ret_result)
 	if (mux[0] != '\0' && !text_is_name(mux))
 		return api_refuse(call, "mux: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	text_copy(which.name, sizeof which.name, mux);
-	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
-		return call->err.code;
+	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
 	if (nodes->n == 0 && mux[0] != '\0')
 		return error_set(&call->err, ERR_NOT_FOUND, "mux: no mux \"%s\" is known", mux);
 	if (top_add_up(nodes, &sums) != 0)
