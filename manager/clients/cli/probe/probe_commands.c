@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/io/os/log.h"
+#include "common/io/os/scoped.h"
 #include "common/io/os/socket_address.h"
 #include "common/model/typed_port.h"
 #include "manager/clients/cli/probe/script_runner.h"
@@ -34,18 +35,17 @@ static bool is_local(int fd, const struct sockaddr_storage *peer)
 	return ip_addr_equal(&ends[0], &ends[1]);
 }
 
-// TCP_DEFER_ACCEPT has waited for the request. It is read only because unread data would turn the close into a reset.
+// Answers a probe. TCP_DEFER_ACCEPT has waited for the request, which is read only because unread data would turn the
+// close into a reset.
 static void on_connection(uv_poll_t *listener, int status, int events)
 {
 	const struct script_server *s = listener->data;
 	char request[4096];
 	struct sockaddr_storage peer = {};
-	const int fd = accept4(s->fd, (struct sockaddr *)&peer, &(socklen_t){ sizeof peer }, SOCK_NONBLOCK | SOCK_CLOEXEC);
-	if (fd < 0)
-		return;
-	if (is_local(fd, &peer) && read(fd, request, sizeof request) > 0)
+	SCOPED_FD const int fd =
+		accept4(s->fd, (struct sockaddr *)&peer, &(socklen_t){ sizeof peer }, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	if (fd >= 0 && is_local(fd, &peer) && read(fd, request, sizeof request) > 0)
 		(void)send(fd, s->response, strlen(s->response), MSG_NOSIGNAL);
-	close(fd);
 }
 
 // Probes that come before the first result wait for it. The agent shows a reason phrase that begins with "Check: ".
@@ -73,14 +73,12 @@ static int open_server(struct script_server *s, const struct options *o, const c
 	struct http_listen at = { .is_everywhere = true };
 	if (typed_port_parse(options_get(o, "--port"), &at.port, err) != 0)
 		return error_prefix(err, "--port: ");
-	if (options_get_number(o, "--interval-ms", LEAST_MS, MOST_MS, &s->runner.interval_ms, err) != 0 ||
-	    options_get_number(o, "--limit-ms", LEAST_MS, MOST_MS, &s->runner.timeout_ms, err) != 0)
-		return err->code;
+	TRY(options_get_number(o, "--interval-ms", LEAST_MS, MOST_MS, &s->runner.interval_ms, err));
+	TRY(options_get_number(o, "--limit-ms", LEAST_MS, MOST_MS, &s->runner.timeout_ms, err));
 	if (access(script, X_OK) != 0)
 		return error_set(err, ERR_INVALID, "SCRIPT: cannot run %s: %s", cli_shown(script), strerror(errno));
 	text_format(s->path, sizeof s->path, "%s%s", script[0] == '/' ? "" : "./", script); // not a search of PATH
-	if (http_listen_open(&at, &s->fd, err) != 0)
-		return err->code;
+	TRY(http_listen_open(&at, &s->fd, err));
 	(void)setsockopt(s->fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){ REQUEST_WAIT_S }, sizeof(int));
 	return 0;
 }

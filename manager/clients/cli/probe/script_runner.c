@@ -23,7 +23,7 @@ static void append_to_line(struct script_runner *r, const char *bytes, ssize_t n
 	r->line[r->n_line] = '\0';
 }
 
-// Later lines are read too, so that the script never blocks on its output.
+// Keeps the first line of the script's output. Later lines are read too, so that the script never blocks on its output.
 static void on_output(uv_poll_t *poll, int status, int events)
 {
 	struct script_runner *r = poll->data;
@@ -40,7 +40,8 @@ void script_runner_kill(const struct script_runner *r)
 		(void)kill(-r->process.pid, SIGKILL);
 }
 
-// A script that hangs in the kernel outlives the signal. It has failed, and no further one starts until it has ended.
+// Kills the script and reports a failure. A script that hangs in the kernel outlives the signal, and the next run does
+// not start until that script has ended.
 static void on_timeout(uv_timer_t *timer)
 {
 	struct script_runner *r = timer->data;
@@ -84,7 +85,7 @@ static void on_script_exit(uv_process_t *process, int64_t code, int signal_numbe
 		r->on_result(status, r->line, r->user);
 }
 
-// Takes both ends of the pipe.
+// Starts the script with its output on the pipe. Takes ownership of both ends of the pipe.
 static void spawn_script(struct script_runner *r, const uv_file ends[2])
 {
 	const uv_stdio_container_t output = { .flags = UV_INHERIT_FD, .data.fd = ends[1] };
@@ -110,7 +111,8 @@ static void spawn_script(struct script_runner *r, const uv_file ends[2])
 	r->on_result(SCRIPT_FAILS, r->line, r->user);
 }
 
-// The script may be replaced at any time, and nobody must get another user's rights by that. NULL: it may run.
+// Returns the reason why the script must not run, or NULL if it may. The script may be replaced at any time, and a
+// replacement must not give anybody another user's rights.
 static const char *check_script(const char *path, struct error *err)
 {
 	struct stat file;

@@ -2,6 +2,7 @@
 
 #include <poll.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/cli/resolver/view.h"
 
 #define POLL_MS 200
@@ -12,46 +13,43 @@ struct feeder {
 	struct client *client;
 	struct resolver_addresses *own;
 	json_t *views; // by name, as they were saved
-	uint64_t version; // up to which they have all changes; 0: any may be out of date
+	uint64_t version; // the views have all changes up to this version; 0: any view may be out of date
 	bool needs_reload;
 };
 
 static int update_view(struct feeder *f, const struct network *listed, struct error *err)
 {
 	char name[VIEW_NAME_BYTES];
-	struct store state = {};
-	int code = client_query(f->client, query_addr(OBJECT_DIP, QUERY_NETWORK, &listed->id, 0), &state, err);
-	if (code == 0)
-		code = client_query_more(f->client, query_addr(OBJECT_VIP, QUERY_NETWORK, &listed->id, 0), &state, err);
-	json_t *view = view_make(&state, listed);
+	SCOPED(store_fini) struct store state = {};
+	TRY(client_query(f->client, query_addr(OBJECT_DIP, QUERY_NETWORK, &listed->id, 0), &state, err));
+	TRY(client_query_more(f->client, query_addr(OBJECT_VIP, QUERY_NETWORK, &listed->id, 0), &state, err));
+	json_auto_t *view = view_make(&state, listed);
 	const json_t *old = json_object_get(f->views, view_format_name(listed, name));
-	store_fini(&state);
-	if (code == 0 && !json_equal(old, view)) {
-		f->needs_reload = f->needs_reload || !unbound_update_view(name, old, view);
-		code = unbound_save_view(name, view, err);
-		if (code == 0)
-			json_object_set(f->views, name, view);
-		else
-			json_object_del(f->views, name);
-	}
-	json_decref(view);
+	if (json_equal(old, view))
+		return 0;
+	if (!f->needs_reload)
+		f->needs_reload = !unbound_update_view(name, old, view);
+	const int code = unbound_save_view(name, view, err);
+	if (code == 0)
+		json_object_set(f->views, name, view);
+	else
+		json_object_del(f->views, name);
 	return code;
 }
 
-// The blocks of a deleted network may be another one's now, so this comes before each reload.
+// Removes the views of deleted networks. This comes before each reload, because their address blocks may now belong to
+// another network.
 static int prune_views(struct feeder *f, struct error *err)
 {
 	char name[VIEW_NAME_BYTES];
-	struct store all = {};
-	if (client_query(f->client, query_all(OBJECT_NETWORK, 0), &all, err) != 0)
-		return err->code;
+	SCOPED(store_fini) struct store all = {};
+	TRY(client_query(f->client, query_all(OBJECT_NETWORK, 0), &all, err));
 	json_t *kept = json_object();
 	for (uint32_t i = 0; i < all.networks.n; i++) {
 		json_t *view = json_object_get(f->views, view_format_name(store_at(&all.networks, i), name));
 		if (view != nullptr)
 			json_object_set(kept, name, view);
 	}
-	store_fini(&all);
 	json_decref(f->views);
 	f->views = kept;
 	f->needs_reload |= unbound_prune_views(kept);
@@ -60,7 +58,7 @@ static int prune_views(struct feeder *f, struct error *err)
 
 static int follow_changes(struct feeder *f, struct error *err)
 {
-	struct store changed = {};
+	SCOPED(store_fini) struct store changed = {};
 	const struct query since = { .kind = OBJECT_NETWORK,
 		                         .by = QUERY_CHANGED,
 		                         .n_addrs = f->own->n,
@@ -68,18 +66,20 @@ static int follow_changes(struct feeder *f, struct error *err)
 		                         .since_version = f->version };
 	int code = f->version != 0 ? client_query(f->client, since, &changed, err) : ERR_NOT_FOUND;
 	const bool is_all = code == ERR_NOT_FOUND;
+	f->version = 0; // after a failure, the next call reads all networks
 	if (is_all)
 		code = client_query(f->client, query_all(OBJECT_NETWORK, 0), &changed, err);
-	for (uint32_t i = 0; code == 0 && i < changed.networks.n; i++)
-		code = update_view(f, store_at(&changed.networks, i), err);
-	if (code == 0 && (is_all || f->needs_reload))
-		code = prune_views(f, err);
-	if (code == 0 && f->needs_reload)
-		code = unbound_reload(err);
-	f->needs_reload &= code != 0;
-	f->version = code == 0 ? changed.version : 0;
-	store_fini(&changed);
-	return code;
+	if (code != 0)
+		return code;
+	for (uint32_t i = 0; i < changed.networks.n; i++)
+		TRY(update_view(f, store_at(&changed.networks, i), err));
+	if (is_all || f->needs_reload)
+		TRY(prune_views(f, err));
+	if (f->needs_reload)
+		TRY(unbound_reload(err));
+	f->needs_reload = false;
+	f->version = changed.version;
+	return 0;
 }
 
 void feeder_run(struct cli *cli, struct resolver_addresses *own)

@@ -51,7 +51,7 @@ static void warn_of_routes(const struct cluster_settings *settings, const struct
 	}
 }
 
-// Without --address, they are those of the machine's mux or host.
+// Checks that the resolver's addresses are local. Without --address, it uses those of this machine's mux or host.
 static enum status complete_addresses(struct cli *cli, struct resolver_addresses *own)
 {
 	const struct node_info *node;
@@ -77,7 +77,7 @@ static enum status complete_addresses(struct cli *cli, struct resolver_addresses
 
 // ---- enable and disable ----
 
-// The first of the addresses that the setting had before the change. NULL: nothing was removed.
+// Returns the first address of the list that the setting had before the change, or NULL if nothing was removed.
 static const struct ip_addr *find_removed(const struct resolver_addresses *list, const json_t *result)
 {
 	const json_t *before = json_object_get(json_array_get(json_object_get(result, "changes"), 0), "from");
@@ -110,7 +110,8 @@ static void append_option(char *options, const char *prefix, const char *value)
 	text_format(options + n, UNIT_OPTIONS_BYTES - n, "%s%s", prefix, value);
 }
 
-// A server's own context follows the site's managers. Any other is the caller's, which the service cannot find.
+// Starts the resolver's unit. A server's own context follows the site's managers. Any other context belongs to the
+// caller, and the service cannot find it, so the unit gets --tls and --managers.
 static int start_unit(const struct cli *cli, const struct resolver_addresses *own,
                       const struct resolver_addresses *upstream, struct error *err)
 {
@@ -136,13 +137,12 @@ static enum status enable_resolver(struct cli *cli, const char *operand)
 	struct resolver_addresses own;
 	struct resolver_addresses upstream;
 	struct error err = {};
-	json_t *plan = nullptr;
+	json_auto_t *plan = nullptr;
 	enum status status = read_options(cli, &own, &upstream);
 	if (status == STATUS_DONE)
 		status = complete_addresses(cli, &own);
 	if (status == STATUS_DONE)
 		status = cli_call(cli, "settings.set", resolver_setting_make_args(&own, '+', true), &plan);
-	json_decref(plan);
 	if (status != STATUS_DONE)
 		return status;
 	if (unbound_check_installed(&err) != 0 || start_unit(cli, &own, &upstream, &err) != 0) {

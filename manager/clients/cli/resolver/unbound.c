@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/list_reader.h"
-#include "common/base/memory.h"
+#include "common/io/os/scoped.h"
 #include "common/io/os/state_dir.h"
 #include "common/io/os/trusted_path.h"
 #include "common/model/typed_addr.h"
@@ -88,18 +88,17 @@ static struct resolver_addresses read_machines_resolvers(void)
 {
 	struct resolver_addresses found = {};
 	char line[256];
-	FILE *file = fopen("/etc/resolv.conf", "re");
+	SCOPED_PTR(fclose) FILE *file = fopen("/etc/resolv.conf", "re");
 	while (file != nullptr && found.n < LIMIT_RESOLVERS && fgets(line, sizeof line, file) != nullptr) {
 		struct list_reader words = { .rest = line };
 		if (list_next(&words) && strcmp(words.item, "nameserver") == 0 && list_next(&words))
 			found.n += typed_addr_parse(words.item, &found.items[found.n], nullptr) == 0;
 	}
-	if (file != nullptr)
-		(void)fclose(file);
 	return found;
 }
 
-// Any source that no view names is refused. A LAN's own names often end in one of the two zones.
+// Writes unbound.conf. unbound refuses any source that no view names. The zones home.arpa and test are passed on,
+// because a LAN's own names often end in one of them.
 static int write_config(const char *dir, const char *user, const struct resolver_addresses *own,
                         struct resolver_addresses upstream, struct error *err)
 {
@@ -127,7 +126,7 @@ static int write_config(const char *dir, const char *user, const struct resolver
 
 // ---- The remote control ----
 
-// False: unbound does not listen, or has refused the command.
+// Sends a command to unbound's control socket. Returns false if unbound does not listen, or has refused the command.
 static bool query_control(const char *command, const char *view, const char *operand, char answer[ANSWER_BYTES])
 {
 	static const struct timeval timeout = { .tv_sec = CONTROL_TIMEOUT_S };
@@ -135,18 +134,17 @@ static bool query_control(const char *command, const char *view, const char *ope
 	struct sockaddr_un addr = { .sun_family = AF_UNIX };
 	memset(answer, 0, ANSWER_BYTES);
 	text_copy(addr.sun_path, sizeof addr.sun_path, PATH_OF(CONTROL_SOCKET));
-	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
 	text_format(line, sizeof line, "UBCT1 %s %s %s\n", command, view, operand);
 	if (connect(fd, (const struct sockaddr *)&addr, sizeof addr) == 0 && send(fd, line, strlen(line), MSG_NOSIGNAL) > 0)
 		(void)recv(fd, answer, ANSWER_BYTES - 1, MSG_WAITALL);
-	close(fd);
 	return answer[0] != '\0' && strncmp(answer, "error", strlen("error")) != 0;
 }
 
-static bool control(const char *command, const char *view, const char *operand)
+static bool send_control(const char *command, const char *view, const char *operand)
 {
 	char answer[ANSWER_BYTES];
 	return query_control(command, view, operand, answer);
@@ -159,26 +157,27 @@ bool unbound_update_view(const char *name, const json_t *old, const json_t *view
 	bool is_done = json_equal(json_object_get(old, "blocks"), json_object_get(view, "blocks"));
 	for (void *at = json_object_iter(before); is_done && at != nullptr; at = json_object_iter_next(before, at))
 		if (!json_equal(json_object_iter_value(at), json_object_get(after, json_object_iter_key(at))))
-			is_done = control("view_local_data_remove", name, json_object_iter_key(at));
+			is_done = send_control("view_local_data_remove", name, json_object_iter_key(at));
 	for (void *at = json_object_iter(after); is_done && at != nullptr; at = json_object_iter_next(after, at)) {
 		const json_t *records = json_object_iter_value(at);
 		const bool is_same = json_equal(records, json_object_get(before, json_object_iter_key(at)));
 		for (size_t i = 0; is_done && !is_same && i < json_array_size(records); i++)
-			is_done = control("view_local_data", name, json_string_value(json_array_get(records, i)));
+			is_done = send_control("view_local_data", name, json_string_value(json_array_get(records, i)));
 	}
 	return is_done;
 }
 
 int unbound_reload(struct error *err)
 {
-	if (control("reload_keep_cache", "", "")) // from unbound 1.17.1 on
+	if (send_control("reload_keep_cache", "", "")) // from unbound 1.17.1 on
 		return 0;
-	return control("reload", "", "") ? 0 : error_set(err, ERR_IO, "unbound does not reload its configuration");
+	return send_control("reload", "", "") ? 0 : error_set(err, ERR_IO, "unbound does not reload its configuration");
 }
 
 // ---- Outages of the upstream resolvers ----
 
-// The answer has a line with "rto MILLISECONDS" for each resolver that unbound has tried.
+// Returns true if unbound has given up each upstream resolver that it has tried. The answer to dump_infra has a line
+// with "rto MILLISECONDS" for each of them.
 static bool has_given_up_all_upstreams(void)
 {
 	char answer[ANSWER_BYTES];
@@ -203,7 +202,7 @@ static void *watch_upstreams(void *unused)
 	for (;;) {
 		(void)poll(nullptr, 0, UPSTREAM_POLL_MS);
 		if (has_given_up_all_upstreams())
-			(void)control("flush_infra", "", "all");
+			(void)send_control("flush_infra", "", "all");
 	}
 	return nullptr;
 }
@@ -271,15 +270,14 @@ int unbound_check_installed(struct error *err)
 	                 "the resolver needs unbound; install your distribution's package of that name");
 }
 
-// The user may come from an NSS module, which only the system's own programs can load.
+// Gives the path to the group of the user unbound. It asks `id`, because that user may come from an NSS module, which
+// only the system's own programs can load.
 static int give_to_unbounds_group(const char *path, struct error *err)
 {
 	uint64_t gid = 0;
-	char *answer = system_ask(WORDS("id", "-g", "unbound"));
+	SCOPED_MEMORY char *answer = system_ask(WORDS("id", "-g", "unbound"));
 	struct list_reader words = { .rest = answer };
-	const bool is_known = answer != nullptr && list_next(&words) && text_parse_u64(words.item, 0, UINT32_MAX, &gid);
-	memory_free(answer);
-	if (!is_known)
+	if (answer == nullptr || !list_next(&words) || !text_parse_u64(words.item, 0, UINT32_MAX, &gid))
 		return error_set(err, ERR_NOT_FOUND, "unbound must not run as root; create the user \"unbound\"");
 	if (chown(path, 0, (gid_t)gid) != 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
@@ -303,30 +301,29 @@ static int check_directory(const char *dir, struct error *err)
 	return trusted_path_check(UNBOUND_HOME, err);
 }
 
-// unbound gives up root, and must still read the files when it reloads. No other user may.
+// unbound gives up root, and must still read the files when it reloads. No other user may read them.
 int unbound_start(const char *dir, const struct resolver_addresses *own, const struct resolver_addresses *upstream,
                   struct error *err)
 {
 	char path[PATH_MAX];
 	const bool is_root = geteuid() == 0;
 	(void)umask(022);
-	if (unbound_check_installed(err) != 0 || system_make_dir(dir, 0750, err) != 0)
-		return err->code;
+	TRY(unbound_check_installed(err));
+	TRY(system_make_dir(dir, 0750, err));
 	if (is_root && check_directory(dir, err) != 0)
 		return error_prefix(err, "%s is not safe for root: ", dir);
-	if (is_root && give_to_unbounds_group(dir, err) != 0)
-		return err->code;
+	if (is_root)
+		TRY(give_to_unbounds_group(dir, err));
 	if (realpath(dir, path) == nullptr)
 		return error_set(err, ERR_IO, "%s: %s", dir, strerror(errno));
 	if (strlen(path) + sizeof "/" CONTROL_SOCKET > sizeof((struct sockaddr_un){}.sun_path))
 		return error_set(err, ERR_INVALID, "%s: the path is too long for unbound's control socket", dir);
-	if (state_dir_open(&directory, path, err) != 0)
-		return err->code;
+	TRY(state_dir_open(&directory, path, err));
 	(void)unlink(PATH_OF(CONTROL_SOCKET));
 	const struct resolver_addresses forwarders = upstream->n > 0 ? *upstream : read_machines_resolvers();
-	if (write_config(path, is_root ? "unbound" : "", own, forwarders, err) != 0 || spawn_server(err) != 0)
-		return err->code;
-	while (!control("status", "", "")) // if unbound fails, the signal ends this
+	TRY(write_config(path, is_root ? "unbound" : "", own, forwarders, err));
+	TRY(spawn_server(err));
+	while (!send_control("status", "", "")) // if unbound fails, the signal ends this
 		(void)poll(nullptr, 0, START_POLL_MS);
 	return forwarders.n > 0 ? start_upstream_watch(err) : 0;
 }

@@ -1,6 +1,6 @@
 #include "manager/clients/cli/routers/password_options.h"
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/input_file.h"
 
@@ -16,7 +16,7 @@ static int copy_password(const char *option, const char *text, char ret_password
 int password_options_read(const struct options *o, char ret_password[BGP_PASSWORD_BYTES], struct error *err)
 {
 	const char *file = options_get(o, "--password-file");
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if (options_has(o, "--password") && file != nullptr)
 		return error_set(err, ERR_INVALID, "--password: give either this or --password-file");
@@ -30,7 +30,5 @@ int password_options_read(const struct options *o, char ret_password[BGP_PASSWOR
 	}
 	while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
 		text[--n] = '\0';
-	const int code = copy_password("--password-file", text, ret_password, err);
-	memory_free(text);
-	return code;
+	return copy_password("--password-file", text, ret_password, err);
 }

@@ -2,6 +2,7 @@
 // reach one.
 #include <stdlib.h>
 
+#include "common/io/os/scoped.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/cli/routers/bird_text.h"
 #include "manager/clients/cli/routers/frr_text.h"
@@ -19,14 +20,10 @@ static int read_number(const struct options *o, const char *name, uint32_t least
 
 static int read_numbers(const struct options *o, struct router *r, struct error *err)
 {
-	if (read_number(o, "--as", 1, UINT32_MAX, &r->as, err) != 0)
-		return ERR_INVALID;
-	if (read_number(o, "--mux-as", 1, UINT32_MAX, &r->mux_as, err) != 0)
-		return ERR_INVALID;
-	if (read_number(o, "--bfd-ms", 0, 60000, &r->bfd_ms, err) != 0)
-		return ERR_INVALID;
-	if (read_number(o, "--bfd-multiplier", 2, UINT8_MAX, &r->bfd_multiplier, err) != 0)
-		return ERR_INVALID;
+	TRY(read_number(o, "--as", 1, UINT32_MAX, &r->as, err));
+	TRY(read_number(o, "--mux-as", 1, UINT32_MAX, &r->mux_as, err));
+	TRY(read_number(o, "--bfd-ms", 0, 60000, &r->bfd_ms, err));
+	TRY(read_number(o, "--bfd-multiplier", 2, UINT8_MAX, &r->bfd_multiplier, err));
 	return read_number(o, "--hold-s", 3, UINT16_MAX, &r->hold_s, err);
 }
 
@@ -58,19 +55,16 @@ static int read_router(const struct options *o, const char *software, struct rou
 		return error_set(err, ERR_INVALID, "the software must be frr or bird, not \"%s\"", cli_shown(software));
 	if (typed_addr_parse(options_get(o, "--router-id"), &r->id, err) != 0)
 		return error_prefix(err, "--router-id: ");
-	if (read_numbers(o, r, err) != 0)
-		return ERR_INVALID;
-	if (read_lists(o, r, err) != 0)
-		return ERR_INVALID;
+	TRY(read_numbers(o, r, err));
+	TRY(read_lists(o, r, err));
 	if (options_has(o, "--weights") && options_has(o, "--no-weights"))
 		return error_set(err, ERR_INVALID, "give either --weights or --no-weights");
 	r->has_weights = options_has(o, "--weights") || (router_can_weight(r) && !options_has(o, "--no-weights"));
-	if (password_options_read(o, r->password, err) != 0)
-		return ERR_INVALID;
+	TRY(password_options_read(o, r->password, err));
 	return router_check(r, err);
 }
 
-// The caller frees it. NULL: out of memory.
+// Returns the router's configuration, which the caller frees, or NULL if out of memory.
 static char *router_text(const struct router *r)
 {
 	char *text = nullptr;
@@ -96,7 +90,7 @@ static enum status print_router_config(struct cli *cli, const char *software)
 		cli_complain("router config: %s", err.text);
 		return STATUS_USAGE;
 	}
-	char *text = router_text(&r);
+	SCOPED_PTR(free) char *text = router_text(&r);
 	if (text == nullptr) {
 		cli_complain("out of memory");
 		return STATUS_REFUSED;
@@ -105,7 +99,6 @@ static enum status print_router_config(struct cli *cli, const char *software)
 		cli_print_json(json_pack("{s:s, s:s}", "software", software, "config", text));
 	else
 		fputs(text, stdout);
-	free(text);
 	return STATUS_DONE;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/typed_port.h"
 #include "manager/clients/api/vips/changes/vip_editing.h"
@@ -66,7 +67,7 @@ static enum status put_address(struct cli *cli, const struct parameter *p, const
 	return status;
 }
 
-// It also gives the argument `port`.
+// Stores the address of DIP[:PORT] in the named argument, and its port in the argument `port`.
 static enum status put_backend(struct cli *cli, const char *argument, const char *text)
 {
 	struct typed_host backend;
@@ -180,7 +181,8 @@ enum status binding_read(struct cli *cli, const char *const *operands)
 
 // ---- outcomes ----
 
-// The field "egress_pps" is the option "--egress-pps", and "groups[1]" is "--groups".
+// Reports an error under the name of its option: the field "egress_pps" is the option "--egress-pps", and "groups[1]"
+// is "--groups".
 enum status cli_report_argument(const struct cli *cli, struct error *err)
 {
 	char argument[PARAMETER_USAGE_BYTES];
@@ -218,9 +220,7 @@ enum status cli_conclude(struct cli *cli, struct error *err, json_t **result)
 		return cli_report_argument(cli, err);
 	if (!cli->is_plan)
 		return STATUS_DONE;
-	json_t *plan = *result;
-	*result = nullptr;
-	return change_report_plan(cli, plan);
+	return change_report_plan(cli, TAKE(*result));
 }
 
 enum status cli_perform(struct cli *cli, const char *operation, json_t **ret_result)
@@ -245,7 +245,7 @@ static enum status perform_change(struct cli *cli)
 
 enum status cli_show(struct cli *cli, const char *operation)
 {
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
 	const enum status status = cli_perform(cli, operation, &result);
 	if (result == nullptr)
 		return status;
@@ -260,7 +260,6 @@ enum status cli_show(struct cli *cli, const char *operation)
 	const unsigned n_missing = is_page ? (unsigned)json_get_number(result, "hosts_missing") : 0;
 	if (n_missing > 0)
 		cli_complain("warning: the counts of %u host%s are missing", n_missing, n_missing == 1 ? "" : "s");
-	json_decref(result);
 	return STATUS_DONE;
 }
 

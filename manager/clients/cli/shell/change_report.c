@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/scope.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/cli/shell/ack_wait.h"
 #include "manager/clients/cli/shell/member_names.h"
@@ -126,15 +127,12 @@ bool cli_only_previews(const struct cli *cli)
 	if (who->role != IDENTITY_TENANT)
 		return who->role != IDENTITY_OPERATOR;
 	const struct ip_addr id = identity_id(who);
-	struct store own;
+	SCOPED(store_fini) struct store own = {};
 	struct error err = {};
 	if (client_query(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &own, &err) != 0)
 		return false; // the plan's own query reports the cause
 	const struct grant *g = store_lookup_grant(&own, who);
-	const bool is_reader =
-		g != nullptr && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS | GRANT_NETWORKS)) == 0;
-	store_fini(&own);
-	return is_reader;
+	return g != nullptr && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS | GRANT_NETWORKS)) == 0;
 }
 
 void change_report_refused_plan(struct error *err)

@@ -33,11 +33,10 @@ static void offer(const char *typed, const char *candidate)
 
 static void offer_nouns(const char *typed)
 {
-	json_t *seen = json_object();
+	json_auto_t *seen = json_object();
 	EACH_COMMAND (c, dispatch_table)
 		if (json_object_get(seen, c->noun) == nullptr && json_object_set_new(seen, c->noun, json_true()) == 0)
 			offer(typed, c->noun);
-	json_decref(seen);
 	offer(typed, "help");
 }
 
@@ -96,7 +95,8 @@ static const char *format_name(enum completion what, const void *object, char bu
 	return buf;
 }
 
-// The managers search only by key, so this reads the first objects of the kind.
+// Prints the names that begin with the typed text. The managers search only by key, so this reads the first objects of
+// the kind.
 static void ask_for_names(const char *typed, struct cli *cli, enum completion what)
 {
 	char name[VIP_NAME_BYTES];
@@ -114,13 +114,12 @@ static void ask_for_names(const char *typed, struct cli *cli, enum completion wh
 
 static void ask_for_tenants(const char *typed, struct cli *cli)
 {
-	json_t *page = nullptr;
+	json_auto_t *page = nullptr;
 	if (cli_call(cli, "tenant.list", json_pack("{s:i}", "limit", OFFERS_MAX), &page) != STATUS_DONE)
 		return;
 	const json_t *items = json_object_get(page, "items");
 	for (size_t i = 0; i < json_array_size(items); i++)
 		offer(typed, json_get_text(json_array_get(items, i), "tenant"));
-	json_decref(page);
 }
 
 static void ask_for_keys(const char *typed, struct cli *cli, enum object_kind kind)
@@ -135,7 +134,7 @@ static void ask_for_keys(const char *typed, struct cli *cli, enum object_kind ki
 	if (typed[0] != '\0' && client_has_networks(cli->client) && cli_query_more(cli, members) != STATUS_DONE)
 		return;
 	offer_objects(typed, cli, kind);
-	// The shell would complete what these have in common, and the others may not have it.
+	// The list is cut short. The shell would complete its common prefix, which the missing objects may not share.
 	if (typed[0] != '\0' && store_objects(&cli->state, kind)->n + cli->state.stopped.n >= OFFERS_MAX)
 		offer(typed, typed);
 	if (kind == OBJECT_VIP && (typed[0] == '\0' || vip_name_is_valid(typed)))
@@ -160,7 +159,7 @@ static enum completion completion_of(const struct parameter *p)
 	return strcmp(p->name, "--network") == 0 ? OFFER_NETWORK : of_types[p->type];
 }
 
-// A placeholder like "SERVER|none" has words that are meant literally, in small letters.
+// Prints the literal words of a parameter. In a placeholder like "SERVER|none", these are the words in lower case.
 static void offer_words(const char *typed, const struct parameter *p)
 {
 	char word[PARAMETER_USAGE_BYTES];
@@ -172,7 +171,7 @@ static void offer_words(const char *typed, const struct parameter *p)
 	}
 }
 
-// The value begins at word[n_before]. The row may be NULL.
+// Prints the completions of a parameter's value, which begins at word[n_before]. `p` may be NULL.
 static void offer_values(const char *word, size_t n_before, struct options *o, const struct parameter *p)
 {
 	struct cli cli = { .options = o };
@@ -198,7 +197,8 @@ static void offer_values(const char *word, size_t n_before, struct options *o, c
 	cli_fini(&cli);
 }
 
-// Finds the option that the word begins with. Options may come before the command, and then that of any command counts.
+// Finds the option that the word begins with. Options may come before the command, and then any command's option
+// counts.
 static const struct parameter *find_option(const struct command *c, const char *word)
 {
 	char name[PARAMETER_USAGE_BYTES];

@@ -11,6 +11,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/io/json/json_reader.h"
+#include "common/io/os/scoped.h"
 #include "common/io/rpc/manager_list.h"
 
 enum { FILE_BYTES_MAX = 1 << 16 };
@@ -57,17 +58,17 @@ json_t *context_managers_json(const struct context *c)
 	return list;
 }
 
-// Names were put there by the operator, who then keeps the list.
+// Returns true if the context lists no manager by host name. Only an operator puts names there, and then maintains the
+// list by hand.
 static bool has_only_addresses(const struct context *c)
 {
 	struct ip_addr addr;
 	uint16_t port;
-	bool is_so = true;
-	json_t *list = context_managers_json(c);
+	json_auto_t *list = context_managers_json(c);
 	for (size_t i = 0; i < json_array_size(list); i++)
-		is_so &= ip_endpoint_parse(json_string_value(json_array_get(list, i)), &addr, &port, nullptr) == 0;
-	json_decref(list);
-	return is_so;
+		if (ip_endpoint_parse(json_string_value(json_array_get(list, i)), &addr, &port, nullptr) != 0)
+			return false;
+	return true;
 }
 
 static uint64_t changed_ns(const char *dir, const char *name)
@@ -79,7 +80,8 @@ static uint64_t changed_ns(const char *dir, const char *name)
 	return (uint64_t)info.st_mtim.tv_sec * 1000000000 + (uint64_t)info.st_mtim.tv_nsec;
 }
 
-// The machine's mux and agent hear of each change of the managers, also while nobody runs anantactl. The newest list counts.
+// Takes the newest list of managers from the context or from this machine's mux and agent. Those two hear of each
+// change of the managers, even while nobody runs anantactl.
 static void learn_from_nodes(struct context *c)
 {
 	static const char *const dirs[] = { CONTEXT_MACHINE_DIR "/mux-tls", CONTEXT_MACHINE_DIR "/agent-tls" };
@@ -103,19 +105,16 @@ int context_read(const char *dir, struct context *ret_context, struct error *err
 	char path[PATH_MAX];
 	struct context c = {};
 	struct json_reader r;
-	json_t *root;
+	json_auto_t *root = nullptr;
 	*ret_context = c;
 	text_format(path, sizeof path, "%s/" CONTEXT_FILE, dir);
 	if (access(path, F_OK) != 0)
 		return 0;
-	if (json_read_file(path, FILE_BYTES_MAX, &root, err) != 0)
-		return err->code;
+	TRY(json_read_file(path, FILE_BYTES_MAX, &root, err));
 	json_reader_init(&r, root, "", err);
 	context_read_managers(&r, &c);
 	json_reader_string_or(&r, "tls", c.tls, sizeof c.tls);
-	const int code = json_reader_finish(&r);
-	json_decref(root);
-	if (code != 0)
+	if (json_reader_finish(&r) != 0)
 		return error_prefix(err, "%s: ", path);
 	text_copy(c.dir, sizeof c.dir, dir);
 	if (strcmp(dir, CONTEXT_MACHINE_DIR) == 0 && has_only_addresses(&c))
@@ -128,9 +127,9 @@ int context_find(struct context *ret_context, struct error *err)
 {
 	char dir[CREDENTIALS_DIR_BYTES];
 	if (context_user_dir(dir)) {
-		const int code = context_read(dir, ret_context, err);
-		if (code != 0 || ret_context->dir[0] != '\0')
-			return code;
+		TRY(context_read(dir, ret_context, err));
+		if (ret_context->dir[0] != '\0')
+			return 0;
 	}
 	return context_read(CONTEXT_MACHINE_DIR, ret_context, err);
 }
@@ -187,11 +186,9 @@ void context_refresh(const struct context *c, struct client *client)
 		return;
 	// Commands run side by side, and one of them may have replaced the context meanwhile.
 	struct context now;
-	const int lock = open(c->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (lock < 0)
+	SCOPED_FD const int lock = open(c->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) != 0)
 		return;
-	if (flock(lock, LOCK_EX | LOCK_NB) == 0 && context_read(c->dir, &now, &err) == 0 &&
-	    strcmp(now.managers, c->managers) == 0)
+	if (context_read(c->dir, &now, &err) == 0 && strcmp(now.managers, c->managers) == 0)
 		(void)!context_write(&next, &err);
-	close(lock);
 }

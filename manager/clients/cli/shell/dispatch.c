@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/facts/copy_source.h"
@@ -77,14 +77,14 @@ const struct command *const dispatch_table[] = { status_commands,
 
 // ---- finding ----
 
-// Alone, each is its noun's `list`.
+// A plural without a verb stands for its noun's `list`.
 static const char *const plurals[][2] = { { "vips", "vip" },       { "muxes", "mux" },    { "hosts", "host" },
 	                                      { "dips", "dip" },       { "groups", "group" }, { "tenants", "tenant" },
 	                                      { "grants", "grant" },   { "pools", "pool" },   { "networks", "network" },
 	                                      { "servers", "server" }, { "vms", "vm" },       { "tokens", "token" },
 	                                      { nullptr, nullptr } };
 
-// The first that the noun has is meant.
+// A typed verb stands for the first of its synonyms that the noun has.
 static const char *const synonyms[][2] = { { "ls", "list" },    { "get", "show" },      { "describe", "show" },
 	                                       { "rm", "delete" },  { "rm", "remove" },     { "del", "delete" },
 	                                       { "del", "remove" }, { "delete", "remove" }, { "remove", "delete" },
@@ -98,7 +98,7 @@ static const char *singular(const char *noun)
 	return noun;
 }
 
-// Of a noun that is a command alone, whatever word follows.
+// Finds the command with this noun and verb. A command that has no verb matches whatever word follows its noun.
 static const struct command *find_exactly(const char *noun, const char *verb)
 {
 	EACH_COMMAND (c, dispatch_table)
@@ -117,7 +117,7 @@ const struct command *dispatch_find(const char *noun, const char *verb, int *ret
 	return c;
 }
 
-// "list, show, apply". False: there is no such noun.
+// Writes the verbs of a noun, as in "list, show, apply". Returns false if there is no such noun.
 static bool list_verbs(const char *noun, char *buf, size_t size)
 {
 	buf[0] = '\0';
@@ -127,7 +127,8 @@ static bool list_verbs(const char *noun, char *buf, size_t size)
 	return buf[0] != '\0';
 }
 
-// "vpi" for "vip". text_is_like counts that as two slips, which is too many for a short word.
+// Returns true if two adjacent letters are swapped, as in "vpi" for "vip". text_is_like counts that as two typos, which
+// is too many for a short word.
 static bool has_letters_swapped(const char *typed, const char *word)
 {
 	size_t i = 0;
@@ -137,7 +138,8 @@ static bool has_letters_swapped(const char *typed, const char *word)
 	       strcmp(typed + i + 2, word + i + 2) == 0;
 }
 
-// 0: the words differ. An equal word or a synonym counts most, and then one that has a slip.
+// Rates how well the typed word matches: 3 for an equal word or a synonym, 2 for a typo or another tool's word, 1 for a
+// prefix, and 0 if the words differ.
 static int rate_word(const char *typed, const char *word)
 {
 	if (strcmp(singular(typed), word) == 0)
@@ -150,7 +152,8 @@ static int rate_word(const char *typed, const char *word)
 	return strlen(typed) >= 3 && strncmp(typed, word, strlen(typed)) == 0;
 }
 
-// How likely is the command meant? 0: not at all. Either word may have a slip, and the two may be swapped.
+// Rates how likely the user meant this command, from 0 for not at all. Either word may have a typo, and the two may be
+// swapped.
 static int rate_command(const struct command *c, const char *noun, const char *verb)
 {
 	if (c->verb == nullptr)
@@ -162,8 +165,9 @@ static int rate_command(const struct command *c, const char *noun, const char *v
 	return in_order > swapped ? in_order : swapped;
 }
 
-// "vip list", or the noun alone if no command fits. False: nothing is like the words.
-static bool suggest(const char *noun, const char *verb, bool is_noun_known, char buf[COMMAND_NAME_BYTES])
+// Writes the most likely command, such as "vip list", or "help NOUN" if only the noun fits. Returns false if nothing is
+// like the words.
+static bool suggest_command(const char *noun, const char *verb, bool is_noun_known, char buf[COMMAND_NAME_BYTES])
 {
 	int best = 0;
 	if (verb != nullptr && singular(verb) != verb && rate_word(noun, "show") == 3) // "get vips"
@@ -181,7 +185,7 @@ static bool suggest(const char *noun, const char *verb, bool is_noun_known, char
 	return best > 0;
 }
 
-// "mux, host, dip". False: no noun has such a verb.
+// Writes the nouns that have this verb, as in "mux, host, dip". Returns false if there is none.
 static bool list_nouns(const char *verb, char *buf, size_t size)
 {
 	buf[0] = '\0';
@@ -200,7 +204,7 @@ static enum status refuse_unknown(const char *const *operands)
 	char words[ERROR_TEXT_BYTES];
 	const bool is_noun_known = list_verbs(noun, words, sizeof words);
 	text_format(asked, sizeof asked, "%s%s%s", noun, verb != nullptr ? " " : "", verb != nullptr ? verb : "");
-	if (other_words_suggest(dispatch_table, operands, meant) || suggest(noun, verb, is_noun_known, meant))
+	if (other_words_suggest(dispatch_table, operands, meant) || suggest_command(noun, verb, is_noun_known, meant))
 		cli_complain("unknown command \"%s\"; did you mean `anantactl %s`?", asked, meant);
 	else if (is_noun_known && verb == nullptr)
 		cli_complain("%s: a subcommand is missing; try `anantactl %s --help`", noun, noun);
@@ -230,7 +234,7 @@ static const struct parameter *find_like_option(const struct parameter *rows, co
 	return best;
 }
 
-// Complains, and adds advice that this command can follow. `c` may be NULL, and `option` may be "".
+// Prints the error, with advice that fits the command. `c` may be NULL, and `option` may be "".
 static enum status refuse_option(const struct command *c, const char *option, const char *complaint)
 {
 	int rating = 0;
@@ -303,7 +307,8 @@ static enum status show_help(const char *const *operands)
 	return STATUS_DONE;
 }
 
-// "--tenant, --groups or --egress-pps". False: the command needs none of them, or one is given.
+// Writes the options of which the command needs one, as in "--tenant, --groups or --egress-pps". Returns false if the
+// command has no such options, or if one of them is given.
 static bool list_missing_choice(const struct command *c, const struct options *o, char *buf, size_t size)
 {
 	const char *last = nullptr;
@@ -345,7 +350,7 @@ static enum status check_options(const struct command *c, const struct options *
 	return STATUS_USAGE;
 }
 
-// A command that takes any number of operands says itself which ones it lacks.
+// Checks the number of operands. A command that takes any number of operands reports the missing ones itself.
 static enum status check_operands(const struct command *c, const char *const *operands)
 {
 	char name[COMMAND_NAME_BYTES];
@@ -371,7 +376,8 @@ static enum effect effect_of(const struct command *c, const struct options *o)
 	return options_has(o, "--dry-run") ? PLANS : c->effect;
 }
 
-// Even "not found" may be out of date in a copy, so the exit code is always that of a missing leader.
+// Reports an answer that came from a manager's own copy of the state. Even "not found" may be out of date there, so the
+// exit code is always the one for a missing leader.
 static enum status report_copy(const struct cli *cli, enum status status)
 {
 	char text[COPY_SOURCE_TEXT_BYTES];
@@ -395,8 +401,8 @@ static enum status run_command(const struct command *c, int n_words, const struc
 		               .args = json_object(),
 		               .only_reads = effect_of(c, o) == READS,
 		               .is_plan = effect_of(c, o) == PLANS };
-	json_t *addresses = json_array();
-	char *lists = nullptr;
+	json_auto_t *addresses = json_array();
+	SCOPED_MEMORY char *lists = nullptr;
 	enum status status = STATUS_DONE;
 	if (!c->has_private_addresses)
 		member_names_begin(
@@ -419,12 +425,10 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	if (status == STATUS_DONE)
 		unused_input_warn_of_connection(o);
 	json_decref(cli.args);
-	json_decref(addresses);
-	memory_free(lists);
 	return status;
 }
 
-static enum status finish(enum status status, bool is_output_all)
+static enum status finish_output(enum status status, bool is_output_all)
 {
 	return !terminal_finish() && is_output_all && status == STATUS_DONE ? STATUS_USAGE : status;
 }
@@ -456,11 +460,11 @@ enum status dispatch_run(const struct options *options)
 	if (noun != nullptr && options->n_operands > 3 && strcmp(noun, "help") == 0)
 		cli_complain("warning: help ignores the words from \"%.60s\" on", options->operands[3]);
 	if (options->wants_version)
-		return finish(show_version(nullptr, nullptr), true);
+		return finish_output(show_version(nullptr, nullptr), true);
 	if (noun != nullptr && strcmp(noun, "help") == 0)
-		return finish(show_help(options->operands + 1), true);
+		return finish_output(show_help(options->operands + 1), true);
 	if (options->wants_help)
-		return finish(show_help(options->operands), true);
+		return finish_output(show_help(options->operands), true);
 	if (noun == nullptr && isatty(STDOUT_FILENO))
 		help_print_overview(dispatch_table);
 	else if (noun == nullptr)
@@ -469,5 +473,5 @@ enum status dispatch_run(const struct options *options)
 		return STATUS_USAGE;
 	if (c == nullptr)
 		return refuse_unknown(options->operands);
-	return finish(run_command(c, n_words, options), effect_of(c, options) != CHANGES);
+	return finish_output(run_command(c, n_words, options), effect_of(c, options) != CHANGES);
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/prose.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/table/operations.h"
 #include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/change_report.h"
@@ -24,7 +25,7 @@
 #define FIRST_ASSIGNMENT 3 // after the noun, the verb and the name
 #define HISTORY_CHANGES_SHOWN 4 // of one version
 
-// Runs the operation NOUN.VERB with those of the arguments that it takes.
+// Runs the operation NOUN.VERB, and passes it only the arguments that it takes.
 static enum status call_verb(struct cli *cli, const char *verb, json_t *args, struct api_call *ret_call,
                              json_t **ret_result)
 {
@@ -39,11 +40,12 @@ static enum status call_verb(struct cli *cli, const char *verb, json_t *args, st
 
 // ---- The plan, and then the change ----
 
-// Prints the plan of a change, and asks if that is called for. On failure, *err may say why, and is not printed yet.
+// Prints the plan of a change, and asks for consent if the plan has warnings or `always_asks` is set. On failure, *err
+// may hold the reason, which is not printed yet.
 static enum status review_plan(struct cli *cli, const char *verb, bool always_asks, struct error *err)
 {
 	struct api_call call;
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
 	json_object_set_new(cli->args, "dry_run", json_true());
 	const enum status status = call_verb(cli, verb, cli->args, &call, &result);
 	json_object_del(cli->args, "dry_run");
@@ -54,10 +56,9 @@ static enum status review_plan(struct cli *cli, const char *verb, bool always_as
 	                          json_array_size(json_object_get(result, "blocked_endpoints")) > 0;
 	if (strcmp(json_get_text(result, "result"), "unchanged") == 0) {
 		print_warnings(json_object_get(result, "warnings"));
-		json_decref(result);
 		return STATUS_DONE;
 	}
-	(void)change_report_plan(cli, result);
+	(void)change_report_plan(cli, TAKE(result));
 	(void)fflush(stdout);
 	return always_asks || has_warnings ? consent_ask(cli->options, COMMAND_NAME_TEXT(cli->command), false)
 	                                   : STATUS_DONE;
@@ -78,7 +79,7 @@ static enum status plan_and_change(struct cli *cli, const char *verb, bool alway
 		status = cli_conclude(cli, err, &result);
 	if (result == nullptr)
 		return err->code == ERR_INVALID ? STATUS_USAGE : status;
-	if (shows_plan) { // the plan had them
+	if (shows_plan) { // the plan has shown these warnings
 		json_object_del(result, "warnings");
 		json_object_del(result, "blocked_endpoints");
 	}
@@ -125,6 +126,8 @@ static enum status write_draft(const struct cli *cli, const json_t *document, ch
 	            cli->command->noun);
 	const int fd = mkstemps(path, strlen(".yaml"));
 	FILE *file = fd >= 0 ? fdopen(fd, "w") : nullptr;
+	if (fd >= 0 && file == nullptr)
+		close(fd);
 	bool ok = file != nullptr;
 	if (ok) {
 		fputs("# Save and quit to see the plan. To change nothing, leave the document as it is.\n", file);
@@ -197,7 +200,7 @@ enum status edits_open_editor(struct cli *cli, const char *operand)
 	char path[PATH_MAX];
 	struct api_call call;
 	struct error err;
-	json_t *document = nullptr;
+	json_auto_t *document = nullptr;
 	if (!has_editor()) {
 		cli_complain("%s edit: needs a terminal or EDITOR; a script can use `anantactl %s set`", cli->command->noun,
 		             cli->command->noun);
@@ -211,16 +214,15 @@ enum status edits_open_editor(struct cli *cli, const char *operand)
 		json_object_set_new(cli->args, "if_version", json_integer((json_int_t)call.etag));
 	json_object_del(document, "usage");
 	status = write_draft(cli, document, path);
-	if (status == STATUS_DONE) {
-		do
-			status = edit_once(cli, path, &err);
-		while (edits_again(cli, &err));
-		if (status == STATUS_DONE)
-			(void)unlink(path);
-		else
-			cli_complain("your document is kept in %s", cli_shown(path));
-	}
-	json_decref(document);
+	if (status != STATUS_DONE)
+		return status;
+	do
+		status = edit_once(cli, path, &err);
+	while (edits_again(cli, &err));
+	if (status == STATUS_DONE)
+		(void)unlink(path);
+	else
+		cli_complain("your document is kept in %s", cli_shown(path));
 	return status;
 }
 
@@ -243,7 +245,7 @@ static json_t *summarize_changes(const json_t *changes)
 	char text[DOCUMENT_CHANGE_BYTES] = "";
 	const size_t n = json_array_size(changes);
 	for (size_t i = 0; i < n && i < HISTORY_CHANGES_SHOWN; i++) {
-		json_t *change = json_copy(json_array_get(changes, i));
+		json_auto_t *change = json_copy(json_array_get(changes, i));
 		if (json_is_object(json_object_get(change, "to")) &&
 		    document_item_label(json_object_get(change, "to")) != nullptr)
 			json_object_set_new(change, "to", json_string("")); // the path names the new item
@@ -251,7 +253,6 @@ static json_t *summarize_changes(const json_t *changes)
 		    document_item_label(json_object_get(change, "from")) != nullptr)
 			json_object_set_new(change, "from", json_string(""));
 		prose_append(text, sizeof text, "%s%s", i > 0 ? "; " : "", DOCUMENT_CHANGE_TEXT(change));
-		json_decref(change);
 	}
 	if (n > HISTORY_CHANGES_SHOWN)
 		prose_append(text, sizeof text, "; %zu more", n - HISTORY_CHANGES_SHOWN);
@@ -274,13 +275,12 @@ static void print_history(const json_t *versions)
 
 enum status edits_show_history(struct cli *cli, const char *operand)
 {
-	json_t *page = nullptr;
+	json_auto_t *page = nullptr;
 	json_object_set_new(cli->args, "changes", json_true());
 	const enum status status = cli_perform(cli, cli->command->operation, &page);
 	if (page != nullptr && cli->options->is_json)
 		cli_print_json(json_incref(json_object_get(page, "items")));
 	else if (page != nullptr)
 		print_history(json_object_get(page, "items"));
-	json_decref(page);
 	return status;
 }

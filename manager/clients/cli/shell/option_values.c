@@ -19,7 +19,7 @@ static bool is_clearable_list(const struct parameter *p, const char *operand)
 
 // ---- empty values ----
 
-// "$A,$B" is as empty as "$A".
+// Returns true if a value has no items. With unset variables, "$A,$B" is as empty as "$A".
 static bool is_empty(const char *text)
 {
 	return list_count(text) == 0;
@@ -31,7 +31,8 @@ static enum status refuse_empty(const struct command *c, const char *name)
 	return STATUS_USAGE;
 }
 
-// An empty --managers or --tls falls back to the default, which may be another cluster or a certificate with more rights.
+// Warns of an empty --managers or --tls, or refuses it. It falls back to the default, which may be another cluster or a
+// certificate with more rights.
 static enum status check_connection(const struct command *c, const struct options *o, const char *name)
 {
 	if (options_has_any(o, "--prune", "--take-over", "--yes"))
@@ -40,7 +41,7 @@ static enum status check_connection(const struct command *c, const struct option
 	return STATUS_DONE;
 }
 
-// "web1,$UNSET" has always passed for "web1", so it only gets a warning.
+// Warns of a list like "web1,$UNSET". It has always been read as "web1", so it is not refused.
 static void warn_of_empty_item(const struct option_value *v)
 {
 	if (!is_empty(v->text) && !list_is_none(v->text) && list_check_complete(v->text, nullptr) != 0)
@@ -71,9 +72,8 @@ enum status option_values_check_empty(const struct command *c, const char *opera
 static enum status find_tenant_none(struct cli *cli, bool *ret_may_exist)
 {
 	struct api_call call;
-	json_t *tenant = nullptr;
+	json_auto_t *tenant = nullptr;
 	const enum status status = cli_try(cli, "tenant.show", json_pack("{s:s}", "tenant", "none"), &call, &tenant);
-	json_decref(tenant);
 	*ret_may_exist = call.err.code != ERR_NOT_FOUND;
 	return status;
 }
@@ -85,7 +85,7 @@ static void warn_of_none_as_name(const struct parameter *p, const char *list)
 			cli_complain("warning: %s: \"none\" is read as a name here; '[]' clears the list", p->name);
 }
 
-// *value is "none" or "[]".
+// Replaces *value, which is "none" or "[]", with the empty list, unless "none" may be a name here.
 static enum status clear_list(struct cli *cli, const struct parameter *p, enum empty_rule rule, const char **value)
 {
 	const bool is_word = text_is_name(*value);
@@ -121,7 +121,7 @@ enum status option_values_clear_lists(struct cli *cli, const struct command *c, 
 
 // ---- repeated options ----
 
-// The value may be a secret, so the warning does not quote it.
+// Warns if an option is repeated with different values. A value may be a secret, so the warning does not quote it.
 static void warn_of_lost_values(const struct options *o, const char *name)
 {
 	const char *previous = nullptr;
@@ -137,8 +137,8 @@ static void warn_of_lost_values(const struct options *o, const char *name)
 		cli_complain("warning: %s is given more than once, and only the last value counts", name);
 }
 
-// Returns the byte behind the list's terminator. "none" cannot be added to: it replaces the values before it, and a
-// later value replaces it.
+// Joins the values of a repeated option into `list`, and returns the byte behind its terminator. "none" cannot be added
+// to: it replaces the values before it, and a later value replaces it.
 static char *join_list(const struct options *o, const char *name, bool takes_none, char *list)
 {
 	char *end = list;

@@ -6,14 +6,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/base/memory.h"
+#include "common/io/os/scoped.h"
 #include "common/tls/issuer.h"
 #include "manager/clients/cli/shell/context.h"
+
+SCOPED_PTR_DEFINE(struct credentials *, credentials_unref)
 
 #define OPERATOR_DIR CONTEXT_MACHINE_DIR "/operator-tls"
 #define MANAGER_DIR CONTEXT_MACHINE_DIR "/manager-tls"
 
-// 0: the text is missing or damaged.
+// Returns the generation of the issuer list in a ca.crt, or 0 if the text is missing or damaged.
 static uint64_t generation_of(const char *authorities)
 {
 	struct issuer_list list;
@@ -22,7 +24,8 @@ static uint64_t generation_of(const char *authorities)
 	return issuer_list_generation(&list);
 }
 
-// After the renewal of an expired CA, the issuer is valid again, and root's certificate is not.
+// Returns true if root's certificate needs a renewal: its issuer list is behind, or it has expired while the issuer is
+// valid. The second case follows the renewal of an expired CA.
 static bool is_due(const struct issuer *issuer, const struct credentials *own, const char *authorities)
 {
 	struct certificate signer;
@@ -35,33 +38,31 @@ static bool is_due(const struct issuer *issuer, const struct credentials *own, c
 }
 
 // The lock keeps two commands from mixing their keys and certificates.
-static int reissue(const char *authorities, struct error *err)
+static int reissue_if_due(const char *authorities, struct error *err)
 {
 	static const struct issuer issuer = { .dir = CONTEXT_MACHINE_DIR "/issuer", .life_s = 3650 * 86400u };
-	struct credentials *own = nullptr;
-	const int lock = open(OPERATOR_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	SCOPED_FD const int lock = open(OPERATOR_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	SCOPED_PTR(credentials_unref) struct credentials *own = nullptr;
 	if (lock >= 0)
 		(void)flock(lock, LOCK_EX);
-	int code = credentials_load(OPERATOR_DIR, &own, err);
-	if (code == 0 && is_due(&issuer, own, authorities))
-		code = issuer_reissue(&issuer, own, authorities, (uint64_t)time(nullptr), err);
-	credentials_unref(own);
-	if (lock >= 0)
-		close(lock);
-	return code;
+	TRY(credentials_load(OPERATOR_DIR, &own, err));
+	if (!is_due(&issuer, own, authorities))
+		return 0;
+	return issuer_reissue(&issuer, own, authorities, (uint64_t)time(nullptr), err);
 }
 
 bool root_certificate_refresh(const char *tls_dir, struct error *warning)
 {
 	struct error err = {};
-	char *present = nullptr;
-	char *managers = nullptr;
-	const bool may_be_behind =
-		strcmp(tls_dir, OPERATOR_DIR) == 0 && credentials_read_text(OPERATOR_DIR, "ca.crt", &present, &err) == 0 &&
-		credentials_read_text(MANAGER_DIR, "ca.crt", &managers, &err) == 0 && strcmp(present, managers) != 0;
-	if (may_be_behind && reissue(managers, warning) != 0)
+	SCOPED_MEMORY char *present = nullptr;
+	SCOPED_MEMORY char *managers = nullptr;
+	if (strcmp(tls_dir, OPERATOR_DIR) != 0)
+		return false;
+	if (credentials_read_text(OPERATOR_DIR, "ca.crt", &present, &err) != 0)
+		return false;
+	if (credentials_read_text(MANAGER_DIR, "ca.crt", &managers, &err) != 0 || strcmp(present, managers) == 0)
+		return false;
+	if (reissue_if_due(managers, warning) != 0)
 		error_prefix(warning, "root's certificate cannot be renewed with the new issuer: ");
-	memory_free(present);
-	memory_free(managers);
-	return may_be_behind;
+	return true;
 }

@@ -28,14 +28,14 @@ struct resolution {
 	char label[PARAMETER_USAGE_BYTES]; // "--dip", or "DIP" for the operand DIP[:PORT]
 };
 
-// Takes the string.
+// Takes ownership of a JSON string, and returns its text, which lives as long as r->room.
 static const char *keep_text(const struct resolution *r, json_t *string)
 {
 	CHECK(json_array_append_new(r->room, string) == 0);
 	return json_string_value(string);
 }
 
-// An unknown name is STATUS_USAGE, as any word that is not an address has always been.
+// Reports a failed lookup. An unknown name gives STATUS_USAGE, as any word that is not an address always has.
 static enum status report_failure(struct resolution *r, enum name_kind kind, const char *name, struct error *err)
 {
 	if (err->code == ERR_NOT_FOUND || err->code == ERR_CONFLICT) {
@@ -50,11 +50,12 @@ static enum status report_failure(struct resolution *r, enum name_kind kind, con
 		return status == STATUS_REFUSED ? STATUS_USAGE : status;
 	if (strchr(name, '@') != nullptr || (err->code == ERR_DENIED && r->cli->only_reads))
 		return status;
-	// Without a context, and for what may be a mistyped address, scripts expect the exit code of a usage error.
+	// Without a context, and for a word that may be a mistyped address, scripts expect the exit code of a usage error.
 	return r->cli->context.dir[0] != '\0' && !isdigit((unsigned char)name[0]) ? status : STATUS_USAGE;
 }
 
-static enum status look_up(struct resolution *r, enum name_kind kind, const char *name, struct named_object *ret_found)
+static enum status look_up_name(struct resolution *r, enum name_kind kind, const char *name,
+                                struct named_object *ret_found)
 {
 	char prefix[ERROR_TEXT_BYTES];
 	text_format(prefix, sizeof prefix, "%s: \"%s\" %s; while looking it up as a name: ", r->label, name,
@@ -96,14 +97,15 @@ static enum status resolve_members(struct resolution *r)
 	return STATUS_DONE;
 }
 
-// Replaces the name in NAME, NAME:PORT or a URL. Any other text stays, and the command says what is wrong with it.
+// Replaces the name in NAME, NAME:PORT or a URL with its address. Any other text stays, and the command reports its
+// fault.
 static enum status resolve_host(struct resolution *r, enum name_kind kind)
 {
 	struct typed_host host;
 	struct named_object found;
 	if (typed_host_parse(*r->text, &host, nullptr) != 0 || !name_lookup_applies(kind, host.name))
 		return STATUS_DONE;
-	const enum status status = look_up(r, kind, host.name, &found);
+	const enum status status = look_up_name(r, kind, host.name, &found);
 	if (status != STATUS_DONE)
 		return status;
 	const size_t n_scheme = host.scheme[0] != '\0' ? strlen(host.scheme) + strlen("://") : 0;
@@ -123,7 +125,7 @@ static enum status resolve_vip(struct resolution *r)
 	struct named_object found;
 	if (!vip_editing_parse_prefix(*r->text, &prefix))
 		return resolve_host(r, NAME_VIP);
-	const enum status status = look_up(r, NAME_PREFIX, *r->text, &found);
+	const enum status status = look_up_name(r, NAME_PREFIX, *r->text, &found);
 	if (status == STATUS_DONE)
 		*r->text = keep_text(r, json_from_addr(&found.addr));
 	return status;
@@ -164,7 +166,8 @@ static enum status check_backend_port(struct resolution *r, const struct ip_addr
 	return STATUS_REFUSED;
 }
 
-// A script passes the same DIP:PORT to `vip add-backend`, `dip drain` and `vip remove-backend`.
+// Resolves a DIP, and drops its port with a note. A script passes the same DIP:PORT to `vip add-backend`, `dip drain`
+// and `vip remove-backend`.
 static enum status resolve_whole_dip(struct resolution *r)
 {
 	struct typed_host host;
@@ -185,7 +188,8 @@ static enum status resolve_whole_dip(struct resolution *r)
 
 // ---- servers ----
 
-// The operation resolves the items of a list. An agent knows only its own name.
+// Replaces the address of a mux or host with its name. It skips lists, whose items the operation resolves, and
+// --agent-socket, since an agent knows only its own name.
 static enum status resolve_server(struct resolution *r)
 {
 	char name[NAME_BYTES];
@@ -211,13 +215,13 @@ static enum status resolve_group(struct resolution *r)
 	struct named_object found;
 	if (!name_lookup_applies(NAME_GROUP, *r->text))
 		return STATUS_DONE;
-	const enum status status = look_up(r, NAME_GROUP, *r->text, &found);
+	const enum status status = look_up_name(r, NAME_GROUP, *r->text, &found);
 	if (status == STATUS_DONE)
 		*r->text = keep_text(r, json_sprintf("%s@%s", *r->text, found.name.tenant));
 	return status;
 }
 
-// An unknown network was released as a refusal, so it does not go through look_up.
+// Released versions answer an unknown network with a refusal, not a usage error, so this does not use look_up_name.
 enum status typed_names_find_network(struct cli *cli, const char *text, struct network_name *ret_name)
 {
 	struct named_object found;
@@ -249,7 +253,7 @@ static enum status resolve_network(struct resolution *r)
 
 // ---- the VM of `vm start` and `vm stop` ----
 
-// Does nothing for an empty value.
+// Adds an option that the VM's name implies, and refuses a given one that differs. Does nothing for an empty value.
 static enum status imply_option(struct resolution *r, const char *name, const char *value)
 {
 	struct options *o = r->options;
@@ -290,7 +294,7 @@ static enum status resolve_running_vm(struct resolution *r)
 		return STATUS_DONE;
 	if (dip != nullptr && cli_parse_addr("--dip", dip, &r->context.peer) != STATUS_DONE)
 		return STATUS_USAGE;
-	const enum status status = look_up(r, NAME_INTERFACE, *r->text, &found);
+	const enum status status = look_up_name(r, NAME_INTERFACE, *r->text, &found);
 	if (status != STATUS_DONE)
 		return status;
 	if (dip == nullptr && found.name.network[0] != '\0')
@@ -299,9 +303,9 @@ static enum status resolve_running_vm(struct resolution *r)
 	return dip != nullptr ? STATUS_DONE : imply_option(r, "--dip", IP_ADDR_TEXT(&found.addr));
 }
 
-// ---- the passes: each one needs what those before it have found ----
+// ---- the passes: each one needs the results of the earlier ones ----
 
-// No name or address has a comma, but a URL's path may.
+// Refuses a list where one value is expected. No name or address has a comma, but a URL's path may.
 static enum status refuse_list(struct resolution *r)
 {
 	const bool names_one = r->row->type >= VALUE_NAME && r->row->type != VALUE_PLACE && !r->row->is_list;
@@ -312,7 +316,7 @@ static enum status refuse_list(struct resolution *r)
 	return STATUS_USAGE;
 }
 
-// The address of a VIP or client narrows down the names beside it.
+// Remembers the address of a VIP or client, which narrows down the other names of the command.
 static enum status note_peer(struct resolution *r)
 {
 	struct typed_host host;
