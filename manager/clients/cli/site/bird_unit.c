@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/input_file.h"
 #include "common/model/routes/bird_sessions.h"
 #include "common/tls/credentials.h"
@@ -30,7 +31,7 @@ static bool is_routing_word(const char *word, size_t n)
 	return false;
 }
 
-// It skips only the comments that samples use, so any doubt counts as a configuration.
+// This skips only the kind of comment that sample files use, so a text counts as a configuration when in doubt.
 bool bird_unit_is_configured(const char *text)
 {
 	while (*text != '\0') {
@@ -48,16 +49,14 @@ bool bird_unit_is_configured(const char *text)
 
 static bool is_file_configured(const char *path)
 {
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if (input_file_read(path, SAMPLE_BYTES_MAX, &text, &n, &(struct error){}) != 0)
 		return system_is_used(path);
-	const bool is_configured = bird_unit_is_configured(text);
-	memory_free(text);
-	return is_configured;
+	return bird_unit_is_configured(text);
 }
 
-// Such a BIRD may read any file.
+// Returns true if bird.service starts BIRD with arguments that may make it read any other file.
 static bool has_other_arguments(void)
 {
 	return system_says(WORDS("grep", "-E", "^[[:space:]]*BIRD_ARGS=.*-", BIRD_DIR "/envvars"), "") ||
@@ -85,17 +84,15 @@ struct bird_facts bird_unit_inspect(void)
 
 // ---- borrowing ----
 
-// BIRD starts before the program, which keeps the file current from then on.
+// Writes BIRD's first configuration. BIRD starts before the mux or agent, which keeps the file current from then on.
 static int write_first_file(const struct site_role_info *info, struct error *err)
 {
-	char *text = system_ask(WORDS(info->program, "--config", info->config, "--print-bird"));
+	SCOPED_MEMORY char *text = system_ask(WORDS(info->program, "--config", info->config, "--print-bird"));
 	if (text == nullptr)
 		return error_set(err, ERR_INVALID, "`%s --config %s --print-bird` fails", info->program, info->config);
-	int code = system_make_dir(BIRD_DIR, 0755, err);
-	if (code == 0)
-		code = credentials_write_text(BIRD_DIR, basename(BIRD_FILE), text, true, err);
-	memory_free(text);
-	return code != 0 ? code : system_run(WORDS("chown", "--no-dereference", "bird:bird", BIRD_FILE), err);
+	TRY(system_make_dir(BIRD_DIR, 0755, err));
+	TRY(credentials_write_text(BIRD_DIR, basename(BIRD_FILE), text, true, err));
+	return system_run(WORDS("chown", "--no-dereference", "bird:bird", BIRD_FILE), err);
 }
 
 // BIRD's drop-in comes first and goes last, because it marks the other files as Ananta's.
@@ -112,15 +109,11 @@ int bird_unit_borrow(enum join_role role, struct error *err)
 					 "ExecStart=" BIRD_PROGRAM " -f -u bird -g bird -c " BIRD_FILE " -s " BIRD_SOCKET "\n"
 					 "Restart=always\n"
 					 "RestartSec=1s\n";
-	int code = system_write_drop_in("bird", DROP_IN, settings, err);
-	if (code == 0)
-		code =
-			system_write_drop_in(site_roles[role].program, DROP_IN, DROP_IN_HEAD "[Unit]\nWants=bird.service\n", err);
-	if (code == 0)
-		code = write_first_file(&site_roles[role], err);
-	if (code == 0)
-		code = system_run(WORDS("systemctl", "daemon-reload"), err);
-	return code != 0 ? code : system_run(WORDS("systemctl", "restart", "bird"), err);
+	TRY(system_write_drop_in("bird", DROP_IN, settings, err));
+	TRY(system_write_drop_in(site_roles[role].program, DROP_IN, DROP_IN_HEAD "[Unit]\nWants=bird.service\n", err));
+	TRY(write_first_file(&site_roles[role], err));
+	TRY(system_run(WORDS("systemctl", "daemon-reload"), err));
+	return system_run(WORDS("systemctl", "restart", "bird"), err);
 }
 
 int bird_unit_give_back(enum join_role role, struct error *err)
@@ -128,28 +121,24 @@ int bird_unit_give_back(enum join_role role, struct error *err)
 	if (!system_has_drop_in("bird", DROP_IN))
 		return 0;
 	memory_free(system_ask(WORDS("systemctl", "stop", "bird"))); // its package may be gone
-	int code = system_remove(BIRD_FILE, err);
-	if (code == 0)
-		code = system_remove_drop_in(site_roles[role].program, DROP_IN, err);
-	if (code == 0)
-		code = system_remove_drop_in("bird", DROP_IN, err);
-	if (code == 0)
-		code = system_run(WORDS("systemctl", "daemon-reload"), err);
-	if (code == 0 && system_says(WORDS("systemctl", "is-enabled", "bird"), "enabled"))
-		code = system_run(WORDS("systemctl", "start", "--no-block", "bird"), err);
-	return code;
+	TRY(system_remove(BIRD_FILE, err));
+	TRY(system_remove_drop_in(site_roles[role].program, DROP_IN, err));
+	TRY(system_remove_drop_in("bird", DROP_IN, err));
+	TRY(system_run(WORDS("systemctl", "daemon-reload"), err));
+	if (!system_says(WORDS("systemctl", "is-enabled", "bird"), "enabled"))
+		return 0;
+	return system_run(WORDS("systemctl", "start", "--no-block", "bird"), err);
 }
 
 // ---- sessions ----
 
 static void query_bird(const char *command, struct bird_sessions *sessions)
 {
-	char *answer = system_ask(WORDS("birdc", "-v", "-s", BIRD_SOCKET, command));
+	SCOPED_MEMORY char *answer = system_ask(WORDS("birdc", "-v", "-s", BIRD_SOCKET, command));
 	char *rest = answer;
 	(void)strsep(&rest, "\n"); // the greeting
 	for (const char *line; (line = strsep(&rest, "\n")) != nullptr;)
 		bird_sessions_take(sessions, line);
-	memory_free(answer);
 }
 
 uint32_t bird_unit_count_sessions(struct error *why)

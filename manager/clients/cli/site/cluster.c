@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/cluster.h"
 
+#include "common/base/scope.h"
 #include "common/io/rpc/conn_source.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
@@ -9,14 +10,14 @@
 
 enum { ANSWER_MS = 2000, REQUEST_MS = 10000, CHANGE_MS = 30000 };
 
-static int prepare(const char *tls_dir, struct cli *cli, struct error *err)
+static int load_site_context(const char *tls_dir, struct cli *cli, struct error *err)
 {
 	static struct options options;
 	struct context c;
 	options.timeout_ms = ANSWER_MS;
 	cli->options = &options;
-	if (context_read(SITE_DIR, &c, err) != 0 || manager_names_read(c.managers, &cli->names, err) != 0)
-		return err->code;
+	TRY(context_read(SITE_DIR, &c, err));
+	TRY(manager_names_read(c.managers, &cli->names, err));
 	for (; cli->n_managers < cli->names.n; cli->n_managers++)
 		cli->managers[cli->n_managers] = cli->names.items[cli->n_managers];
 	(void)root_certificate_refresh(tls_dir, &(struct error){}); // the managers then say why they refuse it
@@ -34,8 +35,7 @@ void site_cluster_use_uplink(const struct site *s, bool uses_uplink)
 
 int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err)
 {
-	if (prepare(tls_dir, cli, err) != 0)
-		return err->code;
+	TRY(load_site_context(tls_dir, cli, err));
 	struct client_config config = { .n_managers = cli->n_managers,
 		                            .credentials = cli->credentials,
 		                            .timeout_ms = REQUEST_MS };
@@ -46,20 +46,18 @@ int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err
 int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view, struct error *err)
 {
 	static struct cluster_view view;
-	struct cli cli = {};
-	int code = prepare(tls_dir, &cli, err);
-	if (code == 0 && cli_ask_managers(&cli, &view) != STATUS_DONE)
-		code = error_set(err, ERR_NO_MEMORY, "out of memory");
-	cli_fini(&cli);
+	SCOPED(cli_fini) struct cli cli = {};
 	*ret_view = &view;
-	return code;
+	TRY(load_site_context(tls_dir, &cli, err));
+	if (cli_ask_managers(&cli, &view) != STATUS_DONE)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return 0;
 }
 
 int site_cluster_connect_operator(struct cli *cli, struct error *err)
 {
 	static struct options options;
-	if (prepare(SITE_OPERATOR_DIR, cli, err) != 0)
-		return err->code;
+	TRY(load_site_context(SITE_OPERATOR_DIR, cli, err));
 	options.timeout_ms = CHANGE_MS;
 	cli->options = &options;
 	cli->means_to_raise = true; // the operator has confirmed the whole plan
@@ -69,37 +67,29 @@ int site_cluster_connect_operator(struct cli *cli, struct error *err)
 
 int site_cluster_call(const char *operation, json_t *args, struct error *err)
 {
-	struct cli cli = {};
+	SCOPED(cli_fini) struct cli cli = {};
 	struct api_call call = {};
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
 	if (site_cluster_connect_operator(&cli, &call.err) == 0)
 		(void)!cli_try(&cli, operation, json_incref(args), &call, &result); // with a client, call.err has any failure
 	json_decref(args);
-	json_decref(result);
-	cli_fini(&cli);
 	*err = call.err;
 	return err->code;
 }
 
 int site_cluster_send(struct change *change, struct error *err)
 {
-	struct cli cli = {};
-	int code = site_cluster_connect_operator(&cli, err);
-	if (code == 0)
-		code = schema_send_change(&cli, change, err);
-	cli_fini(&cli);
-	return code;
+	SCOPED(cli_fini) struct cli cli = {};
+	TRY(site_cluster_connect_operator(&cli, err));
+	return schema_send_change(&cli, change, err);
 }
 
 int site_cluster_remove_manager(uint64_t id, struct error *err)
 {
-	struct cli cli = {};
+	SCOPED(cli_fini) struct cli cli = {};
 	uint64_t leader;
-	int code = site_cluster_connect_operator(&cli, err);
-	if (code == 0)
-		code = member_take_out(&cli, id, &leader, err);
-	cli_fini(&cli);
-	return code;
+	TRY(site_cluster_connect_operator(&cli, err));
+	return member_take_out(&cli, id, &leader, err);
 }
 
 bool site_cluster_read_own(struct replica_info *ret_own)

@@ -1,6 +1,7 @@
 // anantactl context: shows the context in use, and carries one from a manager to a user or a workstation.
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/io/json/json_reader.h"
 #include "manager/clients/cli/shell/call.h"
 #include "manager/clients/cli/shell/command.h"
@@ -10,7 +11,7 @@
 
 enum { PERSON_DAYS = 365, PEM_BYTES = 16384, FILE_BYTES_MAX = 4 * PEM_BYTES };
 
-static enum status complain(const struct error *err)
+static enum status print_usage_error(const struct error *err)
 {
 	cli_complain("%s", err->text);
 	return STATUS_USAGE;
@@ -26,7 +27,7 @@ static enum status show_context(struct cli *cli, const char *operand)
 	if (context_find(&c, &err) == 0 && c.dir[0] == '\0')
 		error_set(&err, ERR_NOT_FOUND, "there is no context; `anantactl init`, `join` and `context import` make one");
 	if (err.code != 0)
-		return complain(&err);
+		return print_usage_error(&err);
 	const char *tls = c.tls[0] != '\0' ? c.tls : nullptr;
 	const char *who = tls != nullptr && keys_read_certificate(tls, "tls.crt", &certificate)
 	                      ? identity_format(&certificate.identity, buf)
@@ -45,11 +46,9 @@ static int read_person(const struct options *o, const char *name, struct identit
                        struct error *err)
 {
 	char text[2 * IDENTITY_TEXT_BYTES];
-	if (options_get_number(o, "--days", 1, KEYS_LASTING_DAYS, days, err) != 0)
-		return ERR_INVALID;
+	TRY(options_get_number(o, "--days", 1, KEYS_LASTING_DAYS, days, err));
 	text_format(text, sizeof text, "%s%s", strchr(name, '/') == nullptr ? "operator/" : "", name);
-	if (identity_parse(text, ret_who, err) != 0)
-		return err->code;
+	TRY(identity_parse(text, ret_who, err));
 	if (ret_who->role < IDENTITY_OPERATOR)
 		return error_set(err, ERR_INVALID,
 		                 "the role must be operator, viewer, placer or tenant; machines use `anantactl join`");
@@ -61,22 +60,22 @@ static enum status create_context(struct cli *cli, const char *name)
 	struct error err = {};
 	struct identity who;
 	struct context c;
-	struct issued_keys keys;
+	SCOPED(keys_fini) struct issued_keys keys = {};
 	uint64_t days = PERSON_DAYS;
 	if (read_person(cli->options, name, &who, &days, &err) != 0 || context_read(CONTEXT_MACHINE_DIR, &c, &err) != 0)
-		return complain(&err);
+		return print_usage_error(&err);
 	if (c.dir[0] == '\0' || access(SITE_ISSUER_DIR "/ca.key", R_OK) != 0) {
 		cli_complain("context create: run it as root, on a manager that `anantactl init` or `join` has made");
 		return STATUS_USAGE;
 	}
-	if (keys_issue(&who, nullptr, days, &keys, &err) == 0)
-		cli_print_json(json_pack("{s:o, s:s, s:s, s:s}", "managers", context_managers_json(&c), "ca.crt",
-		                         keys.authorities, "tls.crt", keys.pair.certificate, "tls.key", keys.pair.key));
-	keys_fini(&keys);
-	return err.code == 0 ? STATUS_DONE : complain(&err);
+	if (keys_issue(&who, nullptr, days, &keys, &err) != 0)
+		return print_usage_error(&err);
+	cli_print_json(json_pack("{s:o, s:s, s:s, s:s}", "managers", context_managers_json(&c), "ca.crt", keys.authorities,
+	                         "tls.crt", keys.pair.certificate, "tls.key", keys.pair.key));
+	return STATUS_DONE;
 }
 
-static int install(json_t *document, struct context *c, struct error *err)
+static int install_context(json_t *document, struct context *c, struct error *err)
 {
 	char texts[3][PEM_BYTES];
 	const struct credentials_pem pem = { texts[0], texts[1], texts[2] };
@@ -90,8 +89,8 @@ static int install(json_t *document, struct context *c, struct error *err)
 	if (json_reader_finish(&r) != 0 || credentials_create(&pem, &checked, err) != 0)
 		return error_prefix(err, "this is not the output of `anantactl context create`: ");
 	credentials_unref(checked);
-	if (system_make_dir(c->tls, 0700, err) != 0 || keys_write(c->tls, &pem, err) != 0)
-		return err->code;
+	TRY(system_make_dir(c->tls, 0700, err));
+	TRY(keys_write(c->tls, &pem, err));
 	return context_write(c, err);
 }
 
@@ -99,16 +98,18 @@ static enum status import_context(struct cli *cli, const char *operand)
 {
 	struct error err = {};
 	struct context c = {};
-	json_t *document = nullptr;
+	json_auto_t *document = nullptr;
 	if (!context_user_dir(c.dir) || !text_format(c.tls, sizeof c.tls, "%s/tls", c.dir))
 		error_set(&err, ERR_INVALID, "neither HOME nor XDG_CONFIG_HOME names a usable directory");
 	else if (system_is_used(c.dir) && !options_has(cli->options, "--yes"))
 		error_set(&err, ERR_CONFLICT, "%s holds a context already; --yes replaces it and its key", c.dir);
-	const bool is_done = err.code == 0 &&
-	                     json_read_file(options_get(cli->options, "--file"), FILE_BYTES_MAX, &document, &err) == 0 &&
-	                     install(document, &c, &err) == 0;
-	json_decref(document);
-	return is_done ? show_context(cli, nullptr) : complain(&err);
+	if (err.code != 0)
+		return print_usage_error(&err);
+	if (json_read_file(options_get(cli->options, "--file"), FILE_BYTES_MAX, &document, &err) != 0)
+		return print_usage_error(&err);
+	if (install_context(document, &c, &err) != 0)
+		return print_usage_error(&err);
+	return show_context(cli, nullptr);
 }
 
 // clang-format off

@@ -3,9 +3,12 @@
 #include <string.h>
 
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
 #include "manager/clients/cli/shell/polling.h"
+
+SCOPED_PTR_DEFINE(struct credentials *, credentials_unref)
 
 enum {
 	ATTEMPT_MS = 6000,
@@ -40,9 +43,9 @@ static bool is_unanswered(int code)
 	return code == ERR_TIMEOUT || code == ERR_UNAVAILABLE || code == ERR_IO;
 }
 
-// ERR_NOT_LEADER comes with a redirect in *ret_reply.
-static int ask(struct credentials *credentials, const char *address, const struct message *m, struct message *ret_reply,
-               struct error *err)
+// Sends the request to one manager. With ERR_NOT_LEADER, *ret_reply holds a redirect.
+static int send_join_request(struct credentials *credentials, const char *address, const struct message *m,
+                             struct message *ret_reply, struct error *err)
 {
 	struct ip_addr addr;
 	uint16_t port;
@@ -58,7 +61,8 @@ static int ask(struct credentials *credentials, const char *address, const struc
 	return error_set(err, ERR_IO, "%s: the answer is incomplete", address);
 }
 
-// A repetition costs no use, so a request whose answer is lost is simply sent again.
+// Repeats the request until the leader answers. A repetition does not use up the token, so a request whose answer is
+// lost is simply sent again.
 static int ask_leader(const struct enrolment *e, struct credentials *credentials, const struct message *m,
                       struct message *ret_reply, struct error *err)
 {
@@ -68,7 +72,7 @@ static int ask_leader(const struct enrolment *e, struct credentials *credentials
 	bool may_have_joined = false;
 	int code;
 	do {
-		code = ask(credentials, leader[0] != '\0' ? leader : e->manager, m, ret_reply, err);
+		code = send_join_request(credentials, leader[0] != '\0' ? leader : e->manager, m, ret_reply, err);
 		text_copy(leader, sizeof leader, code == ERR_NOT_LEADER ? ret_reply->leader : "");
 		if (code == ERR_NOT_LEADER)
 			polling.limit_ms = e->timeout_ms;
@@ -85,39 +89,37 @@ static int ask_leader(const struct enrolment *e, struct credentials *credentials
 	return err->code;
 }
 
-static int enrol(const struct enrolment *e, bool is_preview, struct join_reply *ret_reply, struct error *err)
+static int request_enrolment(const struct enrolment *e, bool is_preview, struct join_reply *ret_reply,
+                             struct error *err)
 {
 	struct message m = {
 		.type = MESSAGE_JOIN_REQUEST,
 		.join_request = { .machine = e->machine, .roles = e->roles, .insists = e->insists, .is_preview = is_preview }
 	};
 	struct message reply = {};
-	struct credentials *credentials;
+	SCOPED_PTR(credentials_unref) struct credentials *credentials = nullptr;
 	memcpy(m.join_request.token, e->token.id, sizeof e->token.id);
 	memcpy(m.join_request.secret, e->token.secret, sizeof e->token.secret);
 	memcpy(m.join_request.requests, e->requests, sizeof e->requests);
-	int code = credentials_create_pinned(e->token.pin, e->member_tls_dir, &credentials, err);
-	if (code != 0)
-		return code;
-	code = ask_leader(e, credentials, &m, &reply, err);
-	credentials_unref(credentials);
-	if (code == 0)
-		*ret_reply = reply.join_reply;
-	return code;
+	TRY(credentials_create_pinned(e->token.pin, e->member_tls_dir, &credentials, err));
+	TRY(ask_leader(e, credentials, &m, &reply, err));
+	*ret_reply = reply.join_reply;
+	return 0;
 }
 
 int enrol_preview(const struct enrolment *e, struct join_reply *ret_reply, struct error *err)
 {
-	return enrol(e, true, ret_reply, err);
+	return request_enrolment(e, true, ret_reply, err);
 }
 
 int enrol_join(const struct enrolment *e, struct join_reply *ret_reply, struct error *err)
 {
-	return enrol(e, false, ret_reply, err);
+	return request_enrolment(e, false, ret_reply, err);
 }
 
-// The removal shuts the node out before it is answered, so that refusal is the answer.
-static int leave(struct client *c, bool only_drains, struct error *err)
+// Asks the leader to drain or remove this node. A removal shuts the node out before it gets the reply, so that refusal
+// counts as success.
+static int send_leave_request(struct client *c, bool only_drains, struct error *err)
 {
 	const struct message m = { .type = MESSAGE_LEAVE_REQUEST, .only_drains = only_drains };
 	struct message reply;
@@ -129,7 +131,7 @@ static int leave(struct client *c, bool only_drains, struct error *err)
 
 int enrol_drain(struct client *c, struct error *err)
 {
-	return leave(c, true, err);
+	return send_leave_request(c, true, err);
 }
 
 int enrol_leave(struct client *c, struct error *err)
@@ -137,7 +139,7 @@ int enrol_leave(struct client *c, struct error *err)
 	struct polling polling = polling_begin(50, 500, DISCONNECT_MS);
 	int code;
 	do
-		code = leave(c, false, err);
+		code = send_leave_request(c, false, err);
 	while (code == ERR_CONFLICT && polling_pause(&polling));
 	return code;
 }

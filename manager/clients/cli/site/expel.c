@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
@@ -36,8 +37,8 @@ static enum status check_expulsion(const struct cli *cli, const char *operand, c
 	return STATUS_REFUSED;
 }
 
-// The nodes leave last, so an expulsion that has revoked the manager and still finds them was interrupted. Nothing
-// shows that for a server without nodes, which is therefore expelled again in full.
+// Returns true if an earlier expulsion was interrupted. The nodes leave last, so a revoked manager whose nodes are
+// still listed shows that. A server without nodes has no such sign, and is therefore expelled again in full.
 static bool was_interrupted(const struct cli *cli, const struct expulsion *e)
 {
 	const struct lost_server *lost = &e->removal.lost;
@@ -47,7 +48,8 @@ static bool was_interrupted(const struct cli *cli, const struct expulsion *e)
 	return lost->name[0] == '\0' || (is_revoked && (lost->has_mux || lost->has_host));
 }
 
-// Nothing records the machine of a manager that has left, so any machine may hold the issuer of that time.
+// Decides whether the issuer must be replaced. Nothing records on which machine a departed manager ran, so any machine
+// may hold the issuer of that time.
 static enum status decide_on_issuer(struct cli *cli, struct expulsion *e)
 {
 	const struct rotation *r = &e->rotation;
@@ -123,7 +125,7 @@ static enum status revoke_identities(struct cli *cli, struct expulsion *e)
 	return schema_submit(cli, &(struct change_list){ n, n, changes }, &e->version, &is_unchanged);
 }
 
-// The manager leaves first, since it may have to hand its vote over, and a revoked one is not heard.
+// The manager leaves first, since it may have to hand its vote over, and a revoked manager is not heard.
 // The nodes leave last, so that a repetition still finds the server by its address.
 static enum status run_expulsion(struct cli *cli, struct expulsion *e)
 {
@@ -165,11 +167,11 @@ static void print_expulsion(const struct cli *cli, const char *operand, const st
 	if (e->has_vms)
 		json_array_append_new(warnings, json_string("its host stays listed until you run `anantactl server remove` "
 		                                            "with --stop-vms, which keeps the addresses of its VMs"));
-	json_t *result = json_pack("{s:s, s:s, s:I, s:o, s:o, s:o}", "server", operand, "result", "expelled", "version",
-	                           (json_int_t)e->version, "revoked", revoked, "issuer",
-	                           e->rotates ? rotation_json(&e->rotation) : json_null(), "warnings", warnings);
+	json_auto_t *result = json_pack("{s:s, s:s, s:I, s:o, s:o, s:o}", "server", operand, "result", "expelled",
+	                                "version", (json_int_t)e->version, "revoked", revoked, "issuer",
+	                                e->rotates ? rotation_json(&e->rotation) : json_null(), "warnings", warnings);
 	if (cli->options->is_json) {
-		cli_print_json(result);
+		cli_print_json(TAKE(result));
 		return;
 	}
 	printf("server %s expelled (version %llu)\nrevoked:", operand, (unsigned long long)e->version);
@@ -179,7 +181,6 @@ static void print_expulsion(const struct cli *cli, const char *operand, const st
 	if (e->rotates)
 		rotation_print(&e->rotation);
 	print_warnings(warnings);
-	json_decref(result);
 }
 
 enum status expel_server(struct cli *cli, const char *operand)

@@ -2,6 +2,7 @@
 
 #include <stdcountof.h>
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/audit/object_json.h"
 
@@ -117,8 +118,7 @@ static int check_routed_links(const struct fabric *f, struct error *err)
 		for (uint32_t i = 0; is_numbered(f) && i < f->n_uplinks; i++) {
 			if (f->link_addresses[i][is_ip6].is_set != own->is_set)
 				return error_set(err, ERR_INVALID, "--link-address: give each link one in each family of --address");
-			if (check_has_gateway(f, &f->link_addresses[i][is_ip6], err) != 0)
-				return ERR_INVALID;
+			TRY(check_has_gateway(f, &f->link_addresses[i][is_ip6], err));
 		}
 	}
 	return 0;
@@ -131,8 +131,7 @@ static int check_uplinks(const struct fabric *f, struct error *err)
 	if (is_numbered(f))
 		return error_set(err, ERR_INVALID, "--link-address: needs two NICs in --uplink");
 	for (int is_ip6 = 0; f->n_uplinks > 0 && !is_unnumbered(f) && is_ip6 < 2; is_ip6++)
-		if (check_has_gateway(f, &f->addresses[is_ip6], err) != 0)
-			return ERR_INVALID;
+		TRY(check_has_gateway(f, &f->addresses[is_ip6], err));
 	return 0;
 }
 
@@ -169,32 +168,27 @@ static int check_sessions(const struct fabric *f, struct error *err)
 
 static int check_prefixes(const struct fabric *f, const struct site *s, struct error *err)
 {
-	char text[2][IP_PREFIX_TEXT_BYTES];
 	for (const struct ip_prefix *p = f->prefixes; fabric_has_bgp(f) && p < f->prefixes + f->n_prefixes; p++) {
 		const bool is_ip6 = !ip_addr_is_v4(&p->addr);
 		const struct optional_prefix *own = &s->addresses[is_ip6];
 		if (!own->is_set)
 			return error_set(err, ERR_INVALID, "--prefixes: %s needs an IPv%d --address of this machine",
-			                 ip_prefix_format(p, text[0]), is_ip6 ? 6 : 4);
+			                 IP_PREFIX_TEXT(p), is_ip6 ? 6 : 4);
 		if (ip_prefix_overlaps(p, &own->prefix))
-			return error_set(err, ERR_INVALID, "--prefixes: %s overlaps this machine's own %s",
-			                 ip_prefix_format(p, text[0]), ip_prefix_format(&own->prefix, text[1]));
+			return error_set(err, ERR_INVALID, "--prefixes: %s overlaps this machine's own %s", IP_PREFIX_TEXT(p),
+			                 IP_PREFIX_TEXT(&own->prefix));
 	}
 	return 0;
 }
 
 int fabric_check(const struct fabric *f, const struct site *s, struct error *err)
 {
-	int code = check_routers(f, s, "--peer", f->peers, f->n_peers, err);
-	if (code == 0)
-		code = check_routers(f, s, "--gateway", f->gateways, f->n_gateways, err);
-	if (code == 0)
-		code = check_sessions(f, err);
-	if (code == 0)
-		code = check_uplinks(f, err);
-	if (code == 0)
-		code = check_xdp(f, err);
-	return code != 0 ? code : check_prefixes(f, s, err);
+	TRY(check_routers(f, s, "--peer", f->peers, f->n_peers, err));
+	TRY(check_routers(f, s, "--gateway", f->gateways, f->n_gateways, err));
+	TRY(check_sessions(f, err));
+	TRY(check_uplinks(f, err));
+	TRY(check_xdp(f, err));
+	return check_prefixes(f, s, err);
 }
 
 // ---- the configuration ----

@@ -4,6 +4,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/quantity.h"
+#include "common/base/scope.h"
 #include "common/io/os/pci_address.h"
 #include "common/model/typed_addr.h"
 #include "common/packet/mtu.h"
@@ -127,17 +128,13 @@ int fabric_options_read(const struct options *o, struct fabric *f, struct error 
 		                 "--uplink: takes a NIC for Ananta alone, and --interface shares one; give one");
 	if (options_has(o, "--own-daemon") && options_has(o, "--as"))
 		return error_set(err, ERR_INVALID, "--own-daemon: that daemon has the sessions, so leave out --as");
-	int code = read_rows(o, f, err);
-	if (code == 0)
-		code = options_get_number(o, "--mtu", MTU_LEAST, MTU_MAX, &f->mtu, err);
-	if (code == 0)
-		code = options_get_number(o, "--vlan", 1, VLAN_ID_MAX, &f->vlan, err);
-	if (code == 0)
-		code = options_get_number(o, "--as", 1, UINT32_MAX, &f->as, err);
-	if (code == 0)
-		code = options_get_number(o, "--bfd-ms", 0, BFD_MOST_MS, &f->bfd_ms, err);
+	TRY(read_rows(o, f, err));
+	TRY(options_get_number(o, "--mtu", MTU_LEAST, MTU_MAX, &f->mtu, err));
+	TRY(options_get_number(o, "--vlan", 1, VLAN_ID_MAX, &f->vlan, err));
+	TRY(options_get_number(o, "--as", 1, UINT32_MAX, &f->as, err));
+	TRY(options_get_number(o, "--bfd-ms", 0, BFD_MOST_MS, &f->bfd_ms, err));
 	f->has_no_bfd = options_has(o, "--bfd-ms") && f->bfd_ms == 0;
 	f->uses_own_daemon = options_has(o, "--own-daemon");
 	f->uses_xdp = options_has(o, "--xdp");
-	return code != 0 ? code : password_options_read(o, f->password, err);
+	return password_options_read(o, f->password, err);
 }

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/fabric_precheck.h"
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/cli/site/choice.h"
 #include "manager/clients/cli/site/pci_uplink.h"
@@ -33,7 +34,8 @@ static int check_roles(const struct fabric *wanted, const struct site_facts *f, 
 	return 0;
 }
 
-// A router's advertisements give any idle NIC an IPv6 address, which matters only if the machine has no other way in.
+// Returns an address of the interface that the machine may need, or NULL. Router advertisements give any idle NIC an
+// IPv6 address, which matters only if the machine has no other way in.
 static const struct machine_address *find_needed_address(const struct machine_network *n, const char *interface)
 {
 	const struct machine_address *advertised = nullptr;
@@ -75,8 +77,8 @@ static int check_uplinks(const struct fabric *wanted, const struct site_facts *f
 	for (uint32_t i = 0; i < wanted->n_uplinks; i++) {
 		const struct machine_link *link = &f->fabric.links[i];
 		const char *interface = site_is_pci(wanted->uplinks[i]) ? f->fabric.pci.interfaces[i] : wanted->uplinks[i];
-		if (!is_ours && interface[0] != '\0' && check_nic(interface, link, f, err) != 0)
-			return err->code;
+		if (!is_ours && interface[0] != '\0')
+			TRY(check_nic(interface, link, f, err));
 		if (link->mtu_max != 0 && link->mtu_max < mtu)
 			return error_set(err, ERR_INVALID, "--mtu: %s takes at most %u bytes, not %u; give the MTU of your network",
 			                 wanted->uplinks[i], link->mtu_max, mtu);
@@ -130,19 +132,16 @@ static void warn_of_missing_prefixes(const struct fabric *wanted, struct site_pl
 
 int fabric_precheck(const struct site_request *r, const struct site_facts *f, struct site_plan *p, struct error *err)
 {
-	int code = check_roles(&r->fabric, f, &p->site, err);
-	if (code == 0)
-		code = pci_uplink_precheck(&r->fabric, f, p, err);
-	if (code == 0)
-		code = check_uplinks(&r->fabric, f, p, err);
-	if (code == 0 && p->site.bird_roles != 0)
-		code = check_bird(f, err);
-	if (code == 0 && f->fabric.refusal.code != 0)
-		code = error_copy(err, &f->fabric.refusal);
-	if (code == 0 && p->site.bird_roles != 0 && f->firewall != nullptr)
+	TRY(check_roles(&r->fabric, f, &p->site, err));
+	TRY(pci_uplink_precheck(&r->fabric, f, p, err));
+	TRY(check_uplinks(&r->fabric, f, p, err));
+	if (p->site.bird_roles != 0)
+		TRY(check_bird(f, err));
+	if (f->fabric.refusal.code != 0)
+		return error_copy(err, &f->fabric.refusal);
+	if (p->site.bird_roles != 0 && f->firewall != nullptr)
 		site_plan_warn(p, "%s drops incoming packets by default: open TCP 179 and UDP 3784 for the routers",
 		               f->firewall);
-	if (code == 0)
-		warn_of_missing_prefixes(&r->fabric, p);
-	return code;
+	warn_of_missing_prefixes(&r->fabric, p);
+	return 0;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/child.h"
 #include "common/io/json/json_reader.h"
 #include "common/io/os/pod.h"
@@ -31,14 +32,13 @@ enum { RECORD_BYTES_MAX = 1 << 16, ELECTION_MS = 3000, KERNEL_TEST_MS = 30000 };
 
 static int read_record(struct site *s, struct error *err)
 {
-	json_t *document;
+	json_auto_t *document = nullptr;
 	if (!system_is_used(RECORD_PATH))
 		return 0;
-	if (json_read_file(RECORD_PATH, RECORD_BYTES_MAX, &document, err) != 0)
-		return err->code;
-	const int code = site_from_json(document, s, err);
-	json_decref(document);
-	return code != 0 ? error_prefix(err, RECORD_PATH ": ") : 0;
+	TRY(json_read_file(RECORD_PATH, RECORD_BYTES_MAX, &document, err));
+	if (site_from_json(document, s, err) != 0)
+		return error_prefix(err, RECORD_PATH ": ");
+	return 0;
 }
 
 static const char *find_used(const char *const *paths)
@@ -65,29 +65,28 @@ static uint16_t find_taken_port(enum join_role role)
 	return 0;
 }
 
-// A package replaces a program's file, so the file that the old process runs is left without a name.
+// Finds out whether the unit still runs an old program. A package replaces a program's file, so the file that the old
+// process runs is left without a name.
 static int check_outdated(const char *unit, bool *ret_is_outdated, struct error *err)
 {
 	char link[64];
 	char target[PATH_MAX] = "";
-	char *pid = system_ask(WORDS("systemctl", "show", "--value", "--property=MainPID", unit));
+	SCOPED_MEMORY char *pid = system_ask(WORDS("systemctl", "show", "--value", "--property=MainPID", unit));
 	if (pid == nullptr)
 		return error_set(err, ERR_IO, "`systemctl show %s` fails, so its running version is unknown", unit);
 	text_format(link, sizeof link, "/proc/%.*s/exe", (int)strcspn(pid, "\n"), pid);
-	memory_free(pid);
 	*ret_is_outdated = readlink(link, target, sizeof target - 1) > 0 && access(target, F_OK) != 0;
 	return 0;
 }
 
 static void gather_unit(const struct site_role_info *info, struct role_facts *f)
 {
-	char *unit =
+	SCOPED_MEMORY char *unit =
 		system_ask(WORDS("systemctl", "show", "--property=LoadState,ActiveState,UnitFileState", info->program));
 	f->is_installed =
 		unit != nullptr && strstr(unit, "=loaded\n") != nullptr && system_says(WORDS(info->program, "--version"), "");
 	f->is_started = unit != nullptr && strstr(unit, "=active\n") != nullptr && strstr(unit, "=enabled\n") != nullptr;
 	f->is_restarting = unit != nullptr && strstr(unit, "activating\n") != nullptr;
-	memory_free(unit);
 }
 
 static void gather_role(enum join_role role, struct role_facts *f)
@@ -125,12 +124,11 @@ static const char *find_firewall(void)
 		return "firewalld";
 	if (system_says(WORDS("iptables", "-S", "INPUT"), "-P INPUT DROP"))
 		return system_is_used("/etc/ufw/ufw.conf") ? "ufw" : "iptables";
-	bool drops = false;
-	char *chains = system_ask(WORDS("nft", "list", "chains"));
+	SCOPED_MEMORY char *chains = system_ask(WORDS("nft", "list", "chains"));
 	for (char *rest = chains, *line; (line = strsep(&rest, "\n")) != nullptr;)
-		drops |= strstr(line, "hook input") != nullptr && strstr(line, "policy drop") != nullptr;
-	memory_free(chains);
-	return drops ? "nftables" : nullptr;
+		if (strstr(line, "hook input") != nullptr && strstr(line, "policy drop") != nullptr)
+			return "nftables";
+	return nullptr;
 }
 
 uint64_t facts_memory_mb(void)
@@ -168,7 +166,8 @@ static void gather_machine(const struct site_request *r, struct site_facts *f)
 		(void)network_find_source(&r->manager, &f->source);
 }
 
-// An operator may also have put the CA back where the first `init` had made it.
+// Finds and checks the CA that `init` is to keep. Instead of giving --authority, an operator may have put the CA back
+// where the first `init` had made it.
 static int gather_authority(const struct site_request *r, struct site_facts *f, struct error *err)
 {
 	f->kept_authority = r->authority;
@@ -189,8 +188,9 @@ static int gather_authority(const struct site_request *r, struct site_facts *f, 
 	return err->code;
 }
 
-// Raft's rule: the log whose last entry has the higher term, and then the longer one. What a manager has applied says
-// nothing after a restart, but it is all that a machine without an operator's certificate sees.
+// Returns true if the other manager's log is ahead. By Raft's rule, the higher term of the last entry decides, and then
+// the longer log. The applied index says nothing after a restart, but a machine without an operator's certificate sees
+// nothing else.
 static bool is_ahead(const struct cluster_reply *other, const struct cluster_reply *own)
 {
 	const uint64_t terms[] = { cluster_reply_counter(other, "log_last_term", 0),
@@ -250,7 +250,8 @@ static void count_managers(const struct cluster_view *view, const struct site *s
 	c->cluster_id = cluster_view_best(view)->cluster_id;
 }
 
-// The mux leaves before the agent, so the agent's certificate is good for longer.
+// Returns the TLS directory of one of this machine's programs. The mux leaves before the agent, so the agent's
+// certificate is good for longer.
 static const char *find_node_dir(const struct site_facts *f)
 {
 	if (f->roles[JOIN_AGENT].has_certificate)
@@ -270,8 +271,8 @@ static bool is_node_refused(const struct site_facts *f)
 	return false;
 }
 
-// A repair that was interrupted may have left this machine's manager restarting, so its repetition waits even if nobody
-// answers.
+// Asks the managers for their state. An interrupted repair may have left this machine's manager restarting, so a
+// repeated repair waits even if no manager answers.
 static void gather_cluster(const struct site_request *r, struct site_facts *f)
 {
 	const char *tls_dir = f->has_operator ? SITE_OPERATOR_DIR : find_node_dir(f);
@@ -287,7 +288,7 @@ static void gather_cluster(const struct site_request *r, struct site_facts *f)
 	count_managers(view, &f->site, &f->cluster);
 }
 
-// The managers may be behind the dedicated NIC, or behind another one.
+// Chooses the way to the managers, which may be behind the dedicated NIC or behind another NIC.
 static void choose_way(const struct site_facts *f)
 {
 	const struct cluster_view *view;
@@ -310,11 +311,12 @@ static bool needs_cluster(const struct site_request *r, const struct site_facts 
 	return r->verb != SITE_JOIN || f->roles[JOIN_MANAGER].has_config;
 }
 
-// Each reading lists all interfaces, so only the interface that the plan will choose is read.
+// Reads the hooks of the interface that the plan will choose, and of no other, because each reading lists all
+// interfaces.
 static void gather_hooks(const struct site_request *r, struct site_facts *f)
 {
 	struct site site;
-	struct error refusal = {}; // the plan meets it again
+	struct error refusal = {}; // the plan reports this error later
 	if (site_plan_identify(r, f, &site, &refusal) != 0)
 		return;
 	const struct hooks hooks = hooks_read(site.interface);
@@ -323,7 +325,7 @@ static void gather_hooks(const struct site_request *r, struct site_facts *f)
 			f->network.addresses[i].hooks = hooks;
 }
 
-// sshd sets the variable to "CLIENT PORT SERVER PORT".
+// Returns the local address of the SSH login, if there is one. sshd sets SSH_CONNECTION to "CLIENT PORT SERVER PORT".
 static struct ip_addr find_login(void)
 {
 	char text[64];
@@ -338,7 +340,7 @@ static struct ip_addr find_login(void)
 void facts_gather_fabric(const struct site_request *r, struct site_facts *f)
 {
 	struct site site;
-	struct error refusal = {}; // the plan meets it again
+	struct error refusal = {}; // the plan reports this error later
 	const unsigned roles = r->roles | f->site.roles;
 	if (r->fabric.as != 0 || f->site.bird_roles != 0)
 		f->fabric.bird = bird_unit_inspect();
@@ -370,8 +372,7 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	f->is_pod = pod_is_of_site();
 	if (!f->is_root || (!f->has_systemd && !f->is_pod))
 		return 0;
-	if (read_record(&f->site, err) != 0)
-		return err->code;
+	TRY(read_record(&f->site, err));
 	f->used_path = find_used(site_common_paths);
 	f->has_authority = system_is_used(SITE_AUTHORITY_DIR "/ca.crt");
 	f->has_issuer = system_is_used(SITE_ISSUER_DIR "/ca.crt");
@@ -381,8 +382,8 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
 		gather_role(role, &f->roles[role]);
 	SITE_EACH_ROLE (role, r->verb == SITE_UPGRADE ? f->site.roles : 0)
-		if (!f->is_pod && check_outdated(site_roles[role].program, &f->roles[role].is_outdated, err) != 0)
-			return err->code;
+		if (!f->is_pod)
+			TRY(check_outdated(site_roles[role].program, &f->roles[role].is_outdated, err));
 	f->origin = origin_read();
 	gather_expiry(r, f);
 	if (site_is_dedicated(&f->site))
@@ -393,12 +394,11 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 		f->cluster.is_refused = is_node_refused(f);
 	if (r->verb == SITE_RESET && site_is_dedicated(&f->site))
 		f->fabric.n_dips = count_dips();
-	if (r->verb == SITE_INIT && gather_authority(r, f, err) != 0)
-		return err->code;
+	if (r->verb == SITE_INIT)
+		TRY(gather_authority(r, f, err));
 	if (site_verb_sets_up(r->verb))
 		gather_machine(r, f);
-	if (network_read(&f->network, err) != 0)
-		return err->code;
+	TRY(network_read(&f->network, err));
 	if (site_verb_sets_up(r->verb))
 		gather_hooks(r, f);
 	return 0;

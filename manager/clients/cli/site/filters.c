@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/filters.h"
 
+#include "common/base/scope.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/routes/announce.h"
 #include "manager/clients/api/table/operations.h"
@@ -43,28 +44,29 @@ static bool muxes_lose_tunnels(struct cli *cli, const struct site *s)
 static bool find_pool_address(struct cli *cli, const struct optional_prefix *subnet, struct ip_addr *ret_addr)
 {
 	struct api_call call = { .client = cli->client };
-	struct addr_range range = {};
-	json_t *args = json_object();
-	json_t *page = nullptr;
-	bool is_found = false;
-	const int code = operation_run(operation_lookup("pool.list"), &call, args, &page);
+	struct addr_range range;
+	json_auto_t *args = json_object();
+	json_auto_t *page = nullptr;
+	if (operation_run(operation_lookup("pool.list"), &call, args, &page) != 0)
+		return false;
 	const json_t *pools = json_object_get(page, "items");
-	for (size_t i = 0; code == 0 && !is_found && i < json_array_size(pools); i++) {
+	for (size_t i = 0; i < json_array_size(pools); i++) {
 		const json_t *ranges = json_object_get(json_array_get(pools, i), "addresses");
-		for (size_t k = 0; !is_found && k < json_array_size(ranges); k++)
-			is_found = addr_range_parse(json_string_value(json_array_get(ranges, k)), &range, nullptr) == 0 &&
-			           announce_is_on_link(subnet, &range.first);
+		for (size_t k = 0; k < json_array_size(ranges); k++) {
+			if (addr_range_parse(json_string_value(json_array_get(ranges, k)), &range, nullptr) == 0 &&
+			    announce_is_on_link(subnet, &range.first)) {
+				*ret_addr = range.first;
+				return true;
+			}
+		}
 	}
-	json_decref(args);
-	json_decref(page);
-	*ret_addr = range.first;
-	return is_found;
+	return false;
 }
 
 // Only a server with a manager has an operator's certificate. The others evaluate tunnels on the path to their router.
 struct filter_findings filters_test(const struct site *s)
 {
-	struct cli cli = {};
+	SCOPED(cli_fini) struct cli cli = {};
 	struct error err = {};
 	const struct optional_prefix *own = &s->addresses[!s->addresses[0].is_set];
 	const bool can_ask = system_is_used(SITE_OPERATOR_DIR) && site_cluster_connect(SITE_OPERATOR_DIR, &cli, &err) == 0;
@@ -80,6 +82,5 @@ struct filter_findings filters_test(const struct site *s)
 		f.doubt = "the router's own firewall hides other filters";
 	else if (test.verdict == REPLIES_UNTESTED)
 		f.doubt = "no router sends this server's packets back to it";
-	cli_fini(&cli);
 	return f;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/cli/pki/revocation_commands.h"
 #include "manager/clients/cli/shell/polling.h"
@@ -64,13 +65,15 @@ static void add_gateways(struct cli *cli, struct search *s)
 	access_reply_fini(&reply);
 }
 
-// The state names neither controllers nor gateways that nobody has listed. The managers renew only the former.
+// Adds the connected Kubernetes controllers and unlisted gateways, which the state does not name. The managers renew
+// the certificates of the controllers, but not of those gateways.
 static void add_connected(struct cli *cli, struct search *s)
 {
-	struct sighting *items = nullptr;
+	SCOPED_MEMORY struct sighting *items = nullptr;
 	uint32_t n = 0;
-	const int code = certificates_fetch(cli, &items, &n, &s->err);
-	for (uint32_t i = 0; code == 0 && i < n; i++) {
+	if (certificates_fetch(cli, &items, &n, &s->err) != 0)
+		return;
+	for (uint32_t i = 0; i < n; i++) {
 		const struct identity *who = &items[i].who;
 		const struct grant *g = who->role == IDENTITY_TENANT ? store_lookup_grant(s->state, who) : nullptr;
 		const bool is_controller = g != nullptr && (g->verbs & GRANT_RENEW) != 0;
@@ -78,7 +81,6 @@ static void add_connected(struct cli *cli, struct search *s)
 		if ((is_controller || is_gateway) && items[i].n_connections > 0 && !has_holder(s->holders, who))
 			add_holder(s, who->role, who->name, is_gateway);
 	}
-	memory_free(items);
 }
 
 enum status holders_find(struct cli *cli, const char *except, struct holders *h)
@@ -109,8 +111,9 @@ void holders_fini(struct holders *h)
 	*h = (struct holders){};
 }
 
-// A controller names its list only once a minute, so at first its connection must do. A list that is ahead of the
-// managers' has come from somebody else.
+// Returns true if the program has this generation of the issuer list. A controller reports its list only once a minute,
+// so before the replacement its connection is enough. A list that is ahead of the managers' list has come from somebody
+// else.
 static bool has_generation(const struct sighting *s, uint64_t generation)
 {
 	if (generation == ISSUER_LIST_NO_GENERATION)
@@ -120,17 +123,16 @@ static bool has_generation(const struct sighting *s, uint64_t generation)
 
 static int mark_done(struct cli *cli, struct holders *h, uint64_t generation, struct error *err)
 {
-	struct sighting *items = nullptr;
+	SCOPED_MEMORY struct sighting *items = nullptr;
 	uint32_t n = 0;
-	const int code = certificates_fetch(cli, &items, &n, err);
-	for (uint32_t i = 0; code == 0 && i < n && h->n > 0; i++) {
+	TRY(certificates_fetch(cli, &items, &n, err));
+	for (uint32_t i = 0; i < n && h->n > 0; i++) {
 		const struct holder key = { .who = items[i].who };
 		struct holder *holder = bsearch(&key, h->items, h->n, sizeof key, compare_holders);
 		if (holder != nullptr && has_generation(&items[i], generation))
 			holder->is_done = true;
 	}
-	memory_free(items);
-	return code;
+	return 0;
 }
 
 static uint32_t count_awaited(const struct holders *h)

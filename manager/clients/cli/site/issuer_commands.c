@@ -1,6 +1,7 @@
 // anantactl pki issuers and pki rotate: the issuers that the cluster accepts, and their replacement.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/tls/certificate_text.h"
 #include "manager/clients/cli/shell/consent.h"
 #include "manager/clients/cli/site/rotation.h"
@@ -34,18 +35,17 @@ static void add_rows(json_t *rows, const struct manager_issuers *m)
 
 static enum status list_issuers(struct cli *cli, const char *operand)
 {
-	struct rotation r = {};
+	SCOPED(rotation_fini) struct rotation r = {};
 	enum status status = cli_read_managers(cli);
 	if (status == STATUS_DONE)
 		status = rotation_ask_managers(cli, 0, &r);
-	if (status == STATUS_DONE) {
-		json_t *rows = json_array();
-		for (uint32_t i = 0; i < r.n_managers; i++)
-			add_rows(rows, &r.managers[i]);
-		cli_print_rows(cli, "<MANAGER KIND STATE SUBJECT UNTIL FINGERPRINT", rows);
-	}
-	rotation_fini(&r);
-	return status;
+	if (status != STATUS_DONE)
+		return status;
+	json_t *rows = json_array();
+	for (uint32_t i = 0; i < r.n_managers; i++)
+		add_rows(rows, &r.managers[i]);
+	cli_print_rows(cli, "<MANAGER KIND STATE SUBJECT UNTIL FINGERPRINT", rows);
+	return STATUS_DONE;
 }
 
 static enum status replace_issuer(struct cli *cli, struct rotation *r)
@@ -60,7 +60,7 @@ static enum status replace_issuer(struct cli *cli, struct rotation *r)
 
 static enum status rotate_issuer(struct cli *cli, const char *operand)
 {
-	struct rotation r = {};
+	SCOPED(rotation_fini) struct rotation r = {};
 	cli->makes_keys = true;
 	enum status status = cli_connect(cli);
 	if (status == STATUS_DONE)
@@ -71,12 +71,13 @@ static enum status rotate_issuer(struct cli *cli, const char *operand)
 		status = consent_ask(cli->options, "pki rotate", true);
 	if (status == STATUS_DONE)
 		status = replace_issuer(cli, &r);
-	if (status == STATUS_DONE && cli->options->is_json)
+	if (status != STATUS_DONE)
+		return status;
+	if (cli->options->is_json)
 		cli_print_json(json_pack("{s:s, s:o}", "result", "replaced", "issuer", rotation_json(&r)));
-	else if (status == STATUS_DONE)
+	else
 		rotation_print(&r);
-	rotation_fini(&r);
-	return status;
+	return STATUS_DONE;
 }
 
 // clang-format off

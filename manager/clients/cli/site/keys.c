@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/tls/ca_renewal.h"
 #include "common/tls/certificate_text.h"
 #include "manager/clients/cli/site/site.h"
@@ -23,37 +24,32 @@ static const char *name_of_today(const char *what, char *buf)
 
 int keys_write(const char *dir, const struct credentials_pem *pem, struct error *err)
 {
-	int code = credentials_write_text(dir, "ca.crt", pem->authorities, false, err);
-	if (code == 0)
-		code = credentials_write_text(dir, "tls.key", pem->key, true, err);
-	return code != 0 ? code : credentials_write_text(dir, "tls.crt", pem->certificate, false, err);
+	TRY(credentials_write_text(dir, "ca.crt", pem->authorities, false, err));
+	TRY(credentials_write_text(dir, "tls.key", pem->key, true, err));
+	return credentials_write_text(dir, "tls.crt", pem->certificate, false, err);
 }
 
 bool keys_read_certificate(const char *dir, const char *name, struct certificate *ret_certificate)
 {
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	struct error err = {};
 	if (credentials_read_text(dir, name, &text, &err) != 0)
 		return false;
-	const int code = certificate_parse(text, ret_certificate, &err);
-	memory_free(text);
-	return code == 0;
+	return certificate_parse(text, ret_certificate, &err) == 0;
 }
 
-// A key without a certificate gets a new one. The pair is for pki_pair_fini, also on failure.
+// Reads the CA in `dir`. A key without a certificate gets a new certificate. The caller must release the pair with
+// pki_pair_fini, also on failure.
 static int read_kept_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)
 {
 	char name[NAME_BYTES];
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
-	struct pki_pair kept = {};
+	SCOPED(pki_pair_fini) struct pki_pair kept = {};
 	if (keys_has_file(dir, "ca.crt"))
 		return pki_read_authority(dir, ret_authority, err);
 	*ret_authority = kept;
-	int code = credentials_read_text(dir, "ca.key", &kept.key, err);
-	if (code == 0)
-		code = pki_recreate_authority(kept.key, name_of_today("authority", name), &validity, ret_authority, err);
-	pki_pair_fini(&kept);
-	return code;
+	TRY(credentials_read_text(dir, "ca.key", &kept.key, err));
+	return pki_recreate_authority(kept.key, name_of_today("authority", name), &validity, ret_authority, err);
 }
 
 static int create_issuer(const struct pki_pair *authority, struct pki_pair *ret_issuer, struct error *err)
@@ -71,51 +67,42 @@ bool keys_has_file(const char *dir, const char *name)
 
 int keys_check_authority(const char *dir, struct error *err)
 {
-	struct pki_pair authority = {};
-	struct pki_pair issuer = {};
+	SCOPED(pki_pair_fini) struct pki_pair authority = {};
+	SCOPED(pki_pair_fini) struct pki_pair issuer = {};
 	if (!keys_has_file(dir, "ca.key"))
 		return error_set(err, ERR_INVALID, "%s is not a directory with the CA's key in ca.key", dir);
-	int code = read_kept_authority(dir, &authority, err);
-	if (code == 0)
-		code = create_issuer(&authority, &issuer, err);
-	pki_pair_fini(&issuer);
-	pki_pair_fini(&authority);
-	return code != 0 ? error_prefix(err, "%s: ", dir) : 0;
+	if (read_kept_authority(dir, &authority, err) != 0)
+		return error_prefix(err, "%s: ", dir);
+	if (create_issuer(&authority, &issuer, err) != 0)
+		return error_prefix(err, "%s: ", dir);
+	return 0;
 }
 
 int keys_create_authority(const char *kept_dir, struct error *err)
 {
 	char name[NAME_BYTES];
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
-	struct pki_pair authority = {};
-	int code = kept_dir != nullptr ? read_kept_authority(kept_dir, &authority, err)
-	                               : pki_create_authority(name_of_today("authority", name), &validity, &authority, err);
-	if (code == 0 && kept_dir != nullptr)
-		code = credentials_write_text(SITE_AUTHORITY_DIR, "ca.crt", authority.certificate, false, err);
-	else if (code == 0)
-		code = pki_write_authority(SITE_AUTHORITY_DIR, &authority, err);
-	pki_pair_fini(&authority);
-	return code;
+	SCOPED(pki_pair_fini) struct pki_pair authority = {};
+	if (kept_dir != nullptr) {
+		TRY(read_kept_authority(kept_dir, &authority, err));
+		return credentials_write_text(SITE_AUTHORITY_DIR, "ca.crt", authority.certificate, false, err);
+	}
+	TRY(pki_create_authority(name_of_today("authority", name), &validity, &authority, err));
+	return pki_write_authority(SITE_AUTHORITY_DIR, &authority, err);
 }
 
 int keys_create_issuer(const char *kept_dir, struct error *err)
 {
-	struct pki_pair authority = {};
-	struct pki_pair issuer = {};
-	int code = credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", &authority.certificate, err);
-	if (code == 0)
-		code =
-			credentials_read_text(kept_dir != nullptr ? kept_dir : SITE_AUTHORITY_DIR, "ca.key", &authority.key, err);
-	if (code == 0)
-		code = create_issuer(&authority, &issuer, err);
-	if (code == 0)
-		code = pki_write_authority(SITE_ISSUER_DIR, &issuer, err);
-	pki_pair_fini(&issuer);
-	pki_pair_fini(&authority);
-	return code;
+	SCOPED(pki_pair_fini) struct pki_pair authority = {};
+	SCOPED(pki_pair_fini) struct pki_pair issuer = {};
+	TRY(credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", &authority.certificate, err));
+	TRY(credentials_read_text(kept_dir != nullptr ? kept_dir : SITE_AUTHORITY_DIR, "ca.key", &authority.key, err));
+	TRY(create_issuer(&authority, &issuer, err));
+	return pki_write_authority(SITE_ISSUER_DIR, &issuer, err);
 }
 
-// The manager's list comes first: it follows a change of the authority, and only the first machine has the other.
+// Reads the list of CAs. The manager's ca.crt comes first: it follows a change of the CA, and only the first machine
+// has SITE_AUTHORITY_DIR/ca.crt.
 static int read_authorities(char **ret_text, struct error *err)
 {
 	struct error ignored = {};
@@ -129,15 +116,12 @@ static int check_not_backdated(const char *issuer_text, struct error *err)
 {
 	struct certificate issuer;
 	struct issuer_list list = {};
-	char *authorities = nullptr;
-	int code = certificate_parse(issuer_text, &issuer, err);
-	if (code == 0)
-		code = read_authorities(&authorities, err);
-	if (code == 0)
-		code = issuer_list_parse(authorities, &list, err);
-	memory_free(authorities);
-	if (code != 0 || list.current.from_s == 0 || issuer.from_s <= (uint64_t)time(nullptr))
-		return code;
+	SCOPED_MEMORY char *authorities = nullptr;
+	TRY(certificate_parse(issuer_text, &issuer, err));
+	TRY(read_authorities(&authorities, err));
+	TRY(issuer_list_parse(authorities, &list, err));
+	if (list.current.from_s == 0 || issuer.from_s <= (uint64_t)time(nullptr))
+		return 0;
 	return error_set(err, ERR_CONFLICT, "`pki rotate` made it on %s, so this machine's clock is probably behind",
 	                 CERTIFICATE_DAY_TEXT(issuer.from_s));
 }
@@ -146,80 +130,60 @@ static int sign_renewal(const char *kept_dir, char **ret_chain, struct error *er
 {
 	const char *dir = kept_dir != nullptr ? kept_dir : SITE_AUTHORITY_DIR;
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
-	struct pki_pair authority = {};
-	char *issuer = nullptr;
+	SCOPED(pki_pair_fini) struct pki_pair authority = {};
+	SCOPED_MEMORY char *issuer = nullptr;
 	if (!keys_has_file(dir, "ca.key"))
 		return error_set(err, ERR_NOT_FOUND,
 		                 "its renewal needs the CA's key, which is not in %s. Run this on the server that has the key, "
 		                 "or name a copy with --authority DIR. The other machines then follow by themselves",
 		                 dir);
-	int code = credentials_read_text(SITE_ISSUER_DIR, "ca.crt", &issuer, err);
-	if (code == 0)
-		code = check_not_backdated(issuer, err);
-	if (code == 0)
-		code = pki_read_authority(dir, &authority, err);
-	if (code == 0 && ca_renewal_sign(&authority, issuer, (uint64_t)time(nullptr), &validity, ret_chain, err) != 0)
-		code = error_prefix(err, "%s: ", dir);
-	pki_pair_fini(&authority);
-	memory_free(issuer);
-	return code;
+	TRY(credentials_read_text(SITE_ISSUER_DIR, "ca.crt", &issuer, err));
+	TRY(check_not_backdated(issuer, err));
+	TRY(pki_read_authority(dir, &authority, err));
+	if (ca_renewal_sign(&authority, issuer, (uint64_t)time(nullptr), &validity, ret_chain, err) != 0)
+		return error_prefix(err, "%s: ", dir);
+	return 0;
 }
 
 int keys_check_renewal(const char *kept_dir, struct error *err)
 {
-	char *chain = nullptr;
-	const int code = sign_renewal(kept_dir, &chain, err);
-	memory_free(chain);
-	return code;
+	SCOPED_MEMORY char *chain = nullptr;
+	return sign_renewal(kept_dir, &chain, err);
 }
 
 static int update_authorities(const char *dir, const char *chain, struct error *err)
 {
-	char *present;
+	SCOPED_MEMORY char *present = nullptr;
 	if (dir == nullptr || !keys_has_file(dir, "ca.crt"))
 		return 0;
-	if (credentials_read_text(dir, "ca.crt", &present, err) != 0)
-		return err->code;
-	char *renewed = ca_renewal_update_authorities(present, chain, (uint64_t)time(nullptr));
-	const int code = renewed != nullptr ? credentials_write_text(dir, "ca.crt", renewed, false, err) : 0;
-	memory_free(renewed);
-	memory_free(present);
-	return code;
+	TRY(credentials_read_text(dir, "ca.crt", &present, err));
+	SCOPED_MEMORY char *renewed = ca_renewal_update_authorities(present, chain, (uint64_t)time(nullptr));
+	return renewed != nullptr ? credentials_write_text(dir, "ca.crt", renewed, false, err) : 0;
 }
 
 // The CA's own directory comes first and the issuer last, so a repetition goes on with the same certificate of the CA.
 int keys_renew_authority(const char *kept_dir, struct error *warning, struct error *err)
 {
-	char *chain = nullptr;
-	int code = sign_renewal(kept_dir, &chain, err);
-	if (code == 0 && update_authorities(kept_dir, chain, warning) != 0)
+	SCOPED_MEMORY char *chain = nullptr;
+	TRY(sign_renewal(kept_dir, &chain, err));
+	if (update_authorities(kept_dir, chain, warning) != 0)
 		error_prefix(warning, "copy the renewed %s/ca.crt beside the CA's key: ", site_roles[JOIN_MANAGER].tls_dir);
-	if (code == 0)
-		code = update_authorities(SITE_AUTHORITY_DIR, chain, err);
-	if (code == 0)
-		code = update_authorities(site_roles[JOIN_MANAGER].tls_dir, chain, err);
-	if (code == 0)
-		code = credentials_write_text(SITE_ISSUER_DIR, "ca.crt", chain, false, err);
-	memory_free(chain);
-	return code;
+	TRY(update_authorities(SITE_AUTHORITY_DIR, chain, err));
+	TRY(update_authorities(site_roles[JOIN_MANAGER].tls_dir, chain, err));
+	return credentials_write_text(SITE_ISSUER_DIR, "ca.crt", chain, false, err);
 }
 
 int keys_issue(const struct identity *who, const char *names, uint64_t days, struct issued_keys *ret_keys,
                struct error *err)
 {
 	const struct pki_validity validity = valid_for(days);
-	struct pki_pair issuer;
-	char *chain = nullptr;
+	SCOPED(pki_pair_fini) struct pki_pair issuer = {};
 	*ret_keys = (struct issued_keys){};
-	int code = pki_read_authority(SITE_ISSUER_DIR, &issuer, err);
-	if (code == 0)
-		code = pki_make_request(&ret_keys->pair, err);
-	if (code == 0)
-		code = pki_sign_server_request(&issuer, who, names, ret_keys->pair.certificate, &validity, &chain, err);
-	memory_free(ret_keys->pair.certificate);
-	ret_keys->pair.certificate = chain;
-	pki_pair_fini(&issuer);
-	return code != 0 ? code : read_authorities(&ret_keys->authorities, err);
+	TRY(pki_read_authority(SITE_ISSUER_DIR, &issuer, err));
+	TRY(pki_make_request(&ret_keys->pair, err));
+	SCOPED_MEMORY char *request = TAKE(ret_keys->pair.certificate);
+	TRY(pki_sign_server_request(&issuer, who, names, request, &validity, &ret_keys->pair.certificate, err));
+	return read_authorities(&ret_keys->authorities, err);
 }
 
 void keys_fini(struct issued_keys *keys)
@@ -230,11 +194,7 @@ void keys_fini(struct issued_keys *keys)
 
 int keys_issue_into(const char *dir, const struct identity *who, const char *names, uint64_t days, struct error *err)
 {
-	struct issued_keys keys;
-	int code = keys_issue(who, names, days, &keys, err);
-	if (code == 0)
-		code =
-			keys_write(dir, &(struct credentials_pem){ keys.authorities, keys.pair.certificate, keys.pair.key }, err);
-	keys_fini(&keys);
-	return code;
+	SCOPED(keys_fini) struct issued_keys keys = {};
+	TRY(keys_issue(who, names, days, &keys, err));
+	return keys_write(dir, &(struct credentials_pem){ keys.authorities, keys.pair.certificate, keys.pair.key }, err);
 }

@@ -3,7 +3,7 @@
 #include <limits.h>
 #include <unistd.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/site/cluster.h"
 #include "manager/clients/cli/site/configs.h"
@@ -14,7 +14,19 @@
 
 // ---- joining ----
 
-// NULL: the machine has no certificate yet. A node's is preferred, because it bears the machine's name.
+// The key and the certificate request of each role.
+struct role_requests {
+	struct pki_pair pairs[JOIN_ROLES];
+};
+
+static void role_requests_fini(struct role_requests *requests)
+{
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
+		pki_pair_fini(&requests->pairs[role]);
+}
+
+// Returns a TLS directory with a certificate, or NULL if the machine has none yet. A node's certificate is preferred,
+// because it bears the machine's name.
 static const char *find_member_dir(const struct site_facts *f)
 {
 	const char *dir = nullptr;
@@ -28,19 +40,18 @@ bool membership_is_elsewhere(const struct site_facts *f, const struct invitation
 {
 	struct error err = {};
 	struct certificate authority;
-	char *text;
-	bool is_trusted = false;
+	SCOPED_MEMORY char *text = nullptr;
 	const char *dir = find_member_dir(f);
 	if (dir == nullptr || credentials_read_text(dir, "ca.crt", &text, &err) != 0)
 		return false;
 	for (const char *rest = text; certificate_next(&rest, &authority);)
-		is_trusted |= token_pin_matches(i->token.pin, authority.fingerprint);
-	memory_free(text);
-	return !is_trusted;
+		if (token_pin_matches(i->token.pin, authority.fingerprint))
+			return false;
+	return true;
 }
 
-static struct enrolment describe(const struct site *s, const struct site_facts *f, const struct invitation *i,
-                                 const struct pki_pair *requests)
+static struct enrolment make_enrolment(const struct site *s, const struct site_facts *f, const struct invitation *i,
+                                       const struct pki_pair *requests)
 {
 	const struct manager_info own = configs_replica(s, 0, i->is_ip6);
 	struct enrolment e = { .manager = i->manager,
@@ -67,11 +78,11 @@ static void read_request(const char *dir, struct pki_pair *request)
 int membership_keep_request(const char *dir, struct pki_pair *request, struct error *err)
 {
 	read_request(dir, request);
-	if (request->key == nullptr &&
-	    (pki_make_request(request, err) != 0 || credentials_write_text(dir, KEY_FILE, request->key, true, err) != 0 ||
-	     credentials_write_text(dir, REQUEST_FILE, request->certificate, false, err) != 0))
-		return err->code;
-	return 0;
+	if (request->key != nullptr)
+		return 0;
+	TRY(pki_make_request(request, err));
+	TRY(credentials_write_text(dir, KEY_FILE, request->key, true, err));
+	return credentials_write_text(dir, REQUEST_FILE, request->certificate, false, err);
 }
 
 void membership_forget_request(const char *dir)
@@ -91,7 +102,7 @@ void membership_forget_requests(unsigned roles)
 int membership_preview(const struct site *s, const struct site_facts *f, const struct invitation *i,
                        struct site_request *r, struct error *err)
 {
-	struct pki_pair requests[JOIN_ROLES] = {};
+	SCOPED(role_requests_fini) struct role_requests requests = {};
 	struct join_reply reply;
 	const unsigned certified = site_certified_roles(f);
 	if (r->roles == 0 && strcmp(f->site.token, i->token.id) == 0)
@@ -99,27 +110,21 @@ int membership_preview(const struct site *s, const struct site_facts *f, const s
 	if (r->roles != 0 && (r->roles & ~certified) == 0)
 		return 0; // the token may have been used up or have expired since
 	SITE_EACH_ROLE (role, f->site.pending)
-		read_request(site_roles[role].tls_dir, &requests[role]);
-	struct enrolment e = describe(s, f, i, requests);
+		read_request(site_roles[role].tls_dir, &requests.pairs[role]);
+	struct enrolment e = make_enrolment(s, f, i, requests.pairs);
 	e.roles = r->roles & ~certified;
-	const int code = enrol_preview(&e, &reply, err);
-	if (code == 0) {
-		r->roles = certified | reply.roles;
-		r->n_managers = reply.n_managers;
-		memcpy(r->tenant, reply.tenant, sizeof r->tenant);
-		enrol_reply_fini(&reply);
-	}
-	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
-		pki_pair_fini(&requests[role]);
-	return code;
+	TRY(enrol_preview(&e, &reply, err));
+	r->roles = certified | reply.roles;
+	r->n_managers = reply.n_managers;
+	memcpy(r->tenant, reply.tenant, sizeof r->tenant);
+	enrol_reply_fini(&reply);
+	return 0;
 }
 
 static int write_manager(const struct join_reply *reply, struct error *err)
 {
 	const struct issuer issuer = { .life_s = reply->issuer_life_s, .grace_s = reply->issuer_grace_s };
-	if (pki_write_authority(SITE_ISSUER_DIR, &(struct pki_pair){ reply->issuer_certificate, reply->issuer_key }, err) !=
-	    0)
-		return err->code;
+	TRY(pki_write_authority(SITE_ISSUER_DIR, &(struct pki_pair){ reply->issuer_certificate, reply->issuer_key }, err));
 	return context_write_json(SITE_DIR, basename(site_roles[JOIN_MANAGER].config),
 	                          configs_manager(reply->manager_id, reply->managers, reply->n_managers, &issuer), err);
 }
@@ -129,12 +134,10 @@ static int write_reply(const struct join_reply *reply, unsigned roles, const str
 {
 	struct context c = { .dir = SITE_DIR };
 	SITE_EACH_ROLE (role, roles)
-		if (keys_write(site_roles[role].tls_dir,
-		               &(struct credentials_pem){ reply->authorities, reply->chains[role], requests[role].key },
-		               err) != 0)
-			return err->code;
-	if (join_roles_have(roles, JOIN_MANAGER) && write_manager(reply, err) != 0)
-		return err->code;
+		TRY(keys_write(site_roles[role].tls_dir,
+		               &(struct credentials_pem){ reply->authorities, reply->chains[role], requests[role].key }, err));
+	if (join_roles_have(roles, JOIN_MANAGER))
+		TRY(write_manager(reply, err));
 	text_copy(c.tls, sizeof c.tls, has_operator ? SITE_OPERATOR_DIR : "");
 	for (uint32_t k = 0; k < reply->n_managers; k++)
 		context_add_manager(&c, reply->managers[k].api);
@@ -143,37 +146,26 @@ static int write_reply(const struct join_reply *reply, unsigned roles, const str
 
 int membership_enrol(struct site *s, const struct site_facts *f, const struct invitation *i, struct error *err)
 {
-	struct pki_pair requests[JOIN_ROLES] = {};
-	struct join_reply reply;
-	int code = 0;
+	SCOPED(role_requests_fini) struct role_requests requests = {};
+	SCOPED(enrol_reply_fini) struct join_reply reply = {};
 	SITE_EACH_ROLE (role, s->pending)
-		code = code != 0 ? code : membership_keep_request(site_roles[role].tls_dir, &requests[role], err);
-	struct enrolment e = describe(s, f, i, requests);
+		TRY(membership_keep_request(site_roles[role].tls_dir, &requests.pairs[role], err));
+	struct enrolment e = make_enrolment(s, f, i, requests.pairs);
 	e.roles = s->pending;
-	if (code == 0)
-		code = enrol_join(&e, &reply, err);
-	if (code == 0) {
-		s->roles &= ~s->pending | reply.roles;
-		if (!join_roles_have(s->roles, JOIN_MANAGER) && !f->roles[JOIN_GATEWAY].has_certificate)
-			s->roles &= ~(1u << JOIN_GATEWAY) | reply.roles; // without the issuer it cannot make its own gateway
-		code = write_reply(&reply, s->pending & reply.roles, requests, f->has_operator, err);
-		enrol_reply_fini(&reply);
-	}
-	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
-		pki_pair_fini(&requests[role]);
-	return code;
+	TRY(enrol_join(&e, &reply, err));
+	s->roles &= ~s->pending | reply.roles;
+	if (!join_roles_have(s->roles, JOIN_MANAGER) && !f->roles[JOIN_GATEWAY].has_certificate)
+		s->roles &= ~(1u << JOIN_GATEWAY) | reply.roles; // without the issuer it cannot make its own gateway
+	return write_reply(&reply, s->pending & reply.roles, requests.pairs, f->has_operator, err);
 }
 
 // ---- leaving ----
 
 static int ask_as(enum join_role role, int (*request)(struct client *, struct error *), struct error *err)
 {
-	struct cli cli = {};
-	int code = site_cluster_connect(site_roles[role].tls_dir, &cli, err);
-	if (code == 0)
-		code = request(cli.client, err);
-	cli_fini(&cli);
-	return code;
+	SCOPED(cli_fini) struct cli cli = {};
+	TRY(site_cluster_connect(site_roles[role].tls_dir, &cli, err));
+	return request(cli.client, err);
 }
 
 // The first pause lets the muxes hear of the drain.
@@ -210,12 +202,10 @@ void membership_drain_mux(struct error *warning)
 
 int membership_refresh_context(struct error *err)
 {
-	struct cli cli = {};
-	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, err) == 0 &&
-	    client_query(cli.client, query_all(OBJECT_MANAGER, 0), &cli.state, err) == 0)
-		(void)!context_read(SITE_DIR, &cli.context, err);
-	cli_fini(&cli); // refreshes the context
-	return err->code;
+	SCOPED(cli_fini) struct cli cli = {}; // cli_fini refreshes the context
+	TRY(site_cluster_connect(SITE_OPERATOR_DIR, &cli, err));
+	TRY(client_query(cli.client, query_all(OBJECT_MANAGER, 0), &cli.state, err));
+	return context_read(SITE_DIR, &cli.context, err);
 }
 
 int membership_leave(enum join_role role, struct error *err)
@@ -223,17 +213,17 @@ int membership_leave(enum join_role role, struct error *err)
 	if (role != JOIN_MANAGER)
 		return ask_as(role, enrol_leave, err);
 	// A context that names only this manager would lead nowhere once it has left.
-	return membership_refresh_context(err) != 0 ? err->code : site_cluster_remove_manager(site_cluster_own_id(), err);
+	TRY(membership_refresh_context(err));
+	return site_cluster_remove_manager(site_cluster_own_id(), err);
 }
 
 int membership_unlist_gateway(const char *name, struct error *err)
 {
-	struct cli cli = {};
+	SCOPED(cli_fini) struct cli cli = {};
 	struct change removal = { .key = object_key_of_name(OBJECT_GATEWAY, name), .is_delete = true };
 	uint64_t version;
-	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, err) == 0 &&
-	    client_command(cli.client, &(struct change_list){ 1, 1, &removal }, &version, err) == ERR_NOT_FOUND)
+	TRY(site_cluster_connect(SITE_OPERATOR_DIR, &cli, err));
+	if (client_command(cli.client, &(struct change_list){ 1, 1, &removal }, &version, err) == ERR_NOT_FOUND)
 		*err = (struct error){};
-	cli_fini(&cli);
 	return err->code;
 }
