@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/io/json/json_reader.h"
+#include "common/io/os/scoped.h"
 #include "common/model/typed_addr.h"
 #include "common/model/value_text.h"
 #include "common/tls/credentials.h"
@@ -41,13 +42,12 @@ static void add_vip_probes(json_t *config)
 		json_object_set_new(config, "probe_vips", json_true());
 }
 
-// Returns whether that has changed the configuration.
+// Adds the fabric options to the configuration. Returns true if the configuration did not have them already.
 static bool add_options(json_t *config, enum join_role role, const struct fabric *wanted)
 {
-	json_t *fields = fabric_config(wanted, role);
+	json_auto_t *fields = fabric_config(wanted, role);
 	const bool differs = !fabric_is_configured(config, fields);
 	json_object_update_recursive(config, fields);
-	json_decref(fields);
 	add_router_id(config);
 	if (role == JOIN_AGENT && wanted->as != 0)
 		add_restart_time(json_object_get(config, "bgp"));
@@ -60,41 +60,39 @@ static bool add_options(json_t *config, enum join_role role, const struct fabric
 static int read_present(enum join_role role, json_t **config, struct error *err)
 {
 	json_t *present;
-	if (json_read_file(site_roles[role].config, FILE_BYTES, &present, err) != 0)
-		return err->code;
+	TRY(json_read_file(site_roles[role].config, FILE_BYTES, &present, err));
 	json_decref(*config);
 	*config = present;
 	return 0;
 }
 
-// Unlike --check-config, --print-bird needs no certificate. The file exists only in memory.
+// Has the role's program check the configuration, in a file that exists only in memory. It uses --print-bird, which
+// unlike --check-config needs no certificate.
 static void have_program_check(enum join_role role, const json_t *config, struct error *refusal)
 {
 	char path[64];
 	struct error said = {};
-	const int fd = memfd_create("config", MFD_CLOEXEC);
+	SCOPED_FD const int fd = memfd_create("config", MFD_CLOEXEC);
 	text_format(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), fd);
 	if (fd < 0 || json_dumpfd(config, fd, 0) != 0) {
 		error_set(refusal, ERR_IO, "cannot check the configuration: %s", strerror(errno));
 	} else if (system_run(WORDS(site_roles[role].program, "--config", path, "--print-bird"), &said) != 0) {
 		error_set(refusal, ERR_INVALID, "these options give an invalid configuration: %s", said.text);
 	}
-	if (fd >= 0)
-		close(fd);
 }
 
 void node_file_inspect(const struct site *s, enum join_role role, const struct fabric *wanted, struct site_facts *f)
 {
 	struct fabric_facts *found = &f->fabric;
-	json_t *config = configs_node(s, role, json_pack("[s]", "192.0.2.1:7400"), f->memory_mb); // any manager will do
-	if (!site_keeps_edits(f, role) || read_present(role, &config, &found->refusal) == 0) {
-		const json_t *bgp = json_given(config, "bgp");
-		found->changes_daemon = bgp != nullptr && (json_given(bgp, "as") != nullptr) != (wanted->as != 0);
-		found->changes_config = add_options(config, role, wanted);
-		if (wanted->as != 0)
-			have_program_check(role, config, &found->refusal);
-	}
-	json_decref(config);
+	json_auto_t *config =
+		configs_node(s, role, json_pack("[s]", "192.0.2.1:7400"), f->memory_mb); // any manager will do
+	if (site_keeps_edits(f, role) && read_present(role, &config, &found->refusal) != 0)
+		return;
+	const json_t *bgp = json_given(config, "bgp");
+	found->changes_daemon = bgp != nullptr && (json_given(bgp, "as") != nullptr) != (wanted->as != 0);
+	found->changes_config = add_options(config, role, wanted);
+	if (wanted->as != 0)
+		have_program_check(role, config, &found->refusal);
 }
 
 int node_file_write(enum join_role role, json_t *fresh, bool keeps_edits, const struct fabric *wanted,
@@ -102,13 +100,11 @@ int node_file_write(enum join_role role, json_t *fresh, bool keeps_edits, const 
 {
 	char text[FILE_BYTES] = "";
 	const char *path = site_roles[role].config;
-	json_t *config = fresh;
-	const int code = keeps_edits ? read_present(role, &config, err) : 0;
+	json_auto_t *config = fresh;
+	if (keeps_edits)
+		TRY(read_present(role, &config, err));
 	(void)add_options(config, role, wanted);
 	const size_t n = json_dumpb(config, text, sizeof text - 2, JSON_INDENT(2));
-	json_decref(config);
-	if (code != 0)
-		return code;
 	if (n == 0 || n > sizeof text - 2)
 		return error_set(err, ERR_INVALID, "%s: its content cannot be written as JSON", path);
 	text[n] = '\n';

@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/io/os/scoped.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/cli/site/system.h"
 
@@ -12,36 +12,33 @@
 
 enum { LINE_BYTES = 80 };
 
-// Reads into LINE_BYTES. False: the interface has no address, or that of a loopback interface.
+// Reads the MAC address into `line`, which has LINE_BYTES. Returns false if the interface has no address, or only
+// zeros, as a loopback interface does.
 static bool read_mac(const char *interface, char *line)
 {
 	char path[PATH_MAX];
 	text_format(path, sizeof path, INTERFACES_DIR "/%s/address", interface);
-	FILE *file = fopen(path, "re");
-	if (file == nullptr)
+	SCOPED_PTR(fclose) FILE *file = fopen(path, "re");
+	if (file == nullptr || fgets(line, LINE_BYTES, file) == nullptr)
 		return false;
-	const bool is_read = fgets(line, LINE_BYTES, file) != nullptr;
-	(void)fclose(file);
-	return is_read && line[strspn(line, "0:\n")] != '\0';
+	return line[strspn(line, "0:\n")] != '\0';
 }
 
-// Any interface counts, since the operator may have renamed it, or put it into a bridge or a bond.
+// Any interface counts, since the operator may have renamed the original one, or put it into a bridge or a bond.
 enum site_origin origin_read(void)
 {
 	char line[LINE_BYTES];
-	char *noted;
+	SCOPED_MEMORY char *noted = nullptr;
 	struct error missing = {};
 	if (credentials_read_text(SITE_DIR, SITE_ORIGIN, &noted, &missing) != 0)
 		return ORIGIN_UNKNOWN;
-	DIR *dir = opendir(INTERFACES_DIR);
-	enum site_origin origin = dir != nullptr ? ORIGIN_ELSEWHERE : ORIGIN_UNKNOWN;
-	for (const struct dirent *e; dir != nullptr && (e = readdir(dir)) != nullptr;)
+	SCOPED_PTR(closedir) DIR *dir = opendir(INTERFACES_DIR);
+	if (dir == nullptr)
+		return ORIGIN_UNKNOWN;
+	for (const struct dirent *e; (e = readdir(dir)) != nullptr;)
 		if (read_mac(e->d_name, line) && strcmp(line, noted) == 0)
-			origin = ORIGIN_HERE;
-	if (dir != nullptr)
-		closedir(dir);
-	memory_free(noted);
-	return origin;
+			return ORIGIN_HERE;
+	return ORIGIN_ELSEWHERE;
 }
 
 int origin_write(const char *interface, struct error *err)

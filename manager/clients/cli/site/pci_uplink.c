@@ -2,8 +2,8 @@
 
 #include <stdcountof.h>
 
-#include "common/base/memory.h"
 #include "common/base/prose.h"
+#include "common/base/scope.h"
 #include "manager/clients/cli/site/system.h"
 
 #define DROP_IN "ananta-nics.conf"
@@ -46,11 +46,9 @@ void pci_uplink_read_plan(const json_t *plan, struct pci_facts *ret_facts)
 void pci_uplink_inspect(const struct site *s, enum join_role role, struct fabric_facts *f)
 {
 	char list[LIST_BYTES];
-	char *text = system_ask(WORDS(site_roles[role].program, "--plan-nics", format_list(s, list)));
-	json_t *plan = json_loads(text != nullptr ? text : "", 0, nullptr);
+	SCOPED_MEMORY char *text = system_ask(WORDS(site_roles[role].program, "--plan-nics", format_list(s, list)));
+	json_auto_t *plan = json_loads(text != nullptr ? text : "", 0, nullptr);
 	pci_uplink_read_plan(plan, &f->pci);
-	json_decref(plan);
-	memory_free(text);
 	f->pci.is_taken = system_has_drop_in(site_roles[role].program, DROP_IN);
 	for (size_t i = 0; i < SITE_UPLINKS_MAX; i++)
 		f->links[i] = network_read_link(f->pci.interfaces[i]);
@@ -120,7 +118,7 @@ int pci_uplink_give_back(const struct site *s, enum join_role role, struct error
 	if (!system_has_drop_in(program, DROP_IN))
 		return 0;
 	const bool is_installed = system_says(WORDS(program, "--version"), ""); // otherwise the next boot returns them
-	if (is_installed && system_run(WORDS(program, "--return-nics", format_list(s, list)), err) != 0)
-		return err->code;
+	if (is_installed)
+		TRY(system_run(WORDS(program, "--return-nics", format_list(s, list)), err));
 	return system_remove_drop_in(program, DROP_IN, err);
 }

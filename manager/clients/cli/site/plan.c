@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/plan.h"
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/cli/site/choice.h"
 #include "manager/clients/cli/site/fabric_precheck.h"
@@ -46,8 +47,8 @@ static bool has_own_address(const struct site_facts *f)
 	return choice_find_address(&f->network, nullptr, &site_address(&f->site, false)->addr) != nullptr;
 }
 
-// Could the site's files belong to another machine? Without a noted MAC address, a machine whose address has changed
-// cannot be told from a clone.
+// Returns true if the site's files may belong to another machine. Without a noted MAC address, a machine whose address
+// has changed cannot be told from a clone.
 static bool may_be_clone(const struct site_facts *f)
 {
 	if (f->site.stage == SITE_ABSENT)
@@ -78,7 +79,7 @@ static void warn_of_other_origin(const struct site_facts *f, struct site_plan *p
 
 // ---- init and join: the checks ----
 
-// A member need not repeat the option.
+// Returns true if --uplink differs from the recorded uplinks. A member of a site need not repeat the option.
 static bool changes_uplinks(const struct site_request *r, const struct site_facts *f)
 {
 	if (f->site.stage == SITE_ABSENT || (r->fabric.n_uplinks == 0 && site_certified_roles(f) != 0))
@@ -91,8 +92,7 @@ static int check_record(const struct site_request *r, const struct site_facts *f
 {
 	if (f->site.stage >= SITE_LEAVING)
 		return error_set(err, ERR_CONFLICT, "a reset of this machine is unfinished; run `anantactl reset` again");
-	if (check_not_clone(f, err) != 0)
-		return err->code;
+	TRY(check_not_clone(f, err));
 	if (f->is_other_cluster)
 		return error_set(err, ERR_CONFLICT,
 		                 "this machine belongs to another site than the token; run `anantactl reset` first");
@@ -268,8 +268,8 @@ static void plan_bird(const struct site_facts *f, struct site_plan *p)
 		site_plan_add(p, STEP_BORROW_BIRD, p->site.bird_roles, "run bird.service with /etc/bird/ananta.conf");
 }
 
-// Applies the options to a file that exists. The program stops first, so an interrupted run cannot leave it running with
-// the old options.
+// Applies the fabric options to an existing configuration. The program stops first, so an interrupted run cannot leave
+// it running with the old options.
 static void plan_fabric(const struct site_facts *f, struct site_plan *p)
 {
 	const enum join_role role = fabric_role(p->site.roles);
@@ -382,8 +382,8 @@ int site_plan_identify(const struct site_request *r, const struct site_facts *f,
 {
 	*s = f->site;
 	s->gateway_port = choice_gateway_port(r, f);
-	if (check_system(f, err) != 0 || check_record(r, f, err) != 0)
-		return err->code;
+	TRY(check_system(f, err));
+	TRY(check_record(r, f, err));
 	const bool is_dedicated = r->fabric.n_uplinks > 0 || site_is_dedicated(s);
 	if (r->verb == SITE_JOIN && !is_dedicated && ip_addr_is_unspecified(&f->source))
 		return error_set(err, ERR_UNAVAILABLE, "this machine has no route to the manager %s",
@@ -391,10 +391,9 @@ int site_plan_identify(const struct site_request *r, const struct site_facts *f,
 	const bool is_new = site_certified_roles(f) == 0;
 	if (is_new)
 		*s = (struct site){ .stage = SITE_BEGUN, .is_founder = r->verb == SITE_INIT, .gateway_port = s->gateway_port };
-	int code = is_new ? choice_make(r, f, s, err) : choice_confirm(r, f, s, err);
-	if (code == 0)
-		code = choose_prefixes(&r->fabric, f, s, err);
-	return code != 0 ? code : fabric_check(&r->fabric, s, err);
+	TRY(is_new ? choice_make(r, f, s, err) : choice_confirm(r, f, s, err));
+	TRY(choose_prefixes(&r->fabric, f, s, err));
+	return fabric_check(&r->fabric, s, err);
 }
 
 static bool wants_gateway(const struct site_request *r, const struct role_facts *gateway)
@@ -477,8 +476,7 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 	const unsigned certified = site_certified_roles(f);
 	const unsigned granted = certified | choose_roles(r, f, p);
 	const unsigned roles = makes_own_gateway(r, f, granted, p) ? granted | GATEWAY : granted;
-	if (site_plan_identify(r, f, &p->site, err) != 0)
-		return err->code;
+	TRY(site_plan_identify(r, f, &p->site, err));
 	if (r->verb == SITE_INIT && (roles & MANAGER) == 0)
 		return error_set(err, ERR_INVALID, "--roles: the first machine must be a manager");
 	if (r->verb == SITE_INIT && certified != 0 && !f->has_issuer && !f->has_authority)
@@ -493,13 +491,13 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 		p->site.pending = granted & ~certified;
 		text_copy(p->site.token, sizeof p->site.token, r->token_id != nullptr ? r->token_id : "");
 	}
-	if (check_port(r, f, roles, err) != 0 || check_machine(f, roles, err) != 0 ||
-	    check_pool(r, &f->network, p, err) != 0 || check_network(f, roles, p, err) != 0)
-		return err->code;
-	if (fabric_precheck(r, f, p, err) != 0)
-		return err->code;
-	if (r->verb == SITE_INIT && site_plan_authority_renewal(f, p, err) != 0)
-		return err->code;
+	TRY(check_port(r, f, roles, err));
+	TRY(check_machine(f, roles, err));
+	TRY(check_pool(r, &f->network, p, err));
+	TRY(check_network(f, roles, p, err));
+	TRY(fabric_precheck(r, f, p, err));
+	if (r->verb == SITE_INIT)
+		TRY(site_plan_authority_renewal(f, p, err));
 	warn_of_other_origin(f, p);
 	warn_of_two_servers(r, p);
 	if (strchr(r->fabric.password, ' ') != nullptr)
@@ -601,8 +599,7 @@ static int plan_exit(const struct site_facts *f, struct site_plan *p, struct err
 static int plan_reset(const struct site_facts *f, struct site_plan *p, struct error *err)
 {
 	const char *foreign = find_foreign_path(f, 0);
-	if (check_system(f, err) != 0)
-		return err->code;
+	TRY(check_system(f, err));
 	if (foreign != nullptr)
 		return error_set(err, ERR_CONFLICT, "%s was not made by `init` or `join`, and `reset` undoes only those",
 		                 foreign);
@@ -611,8 +608,8 @@ static int plan_reset(const struct site_facts *f, struct site_plan *p, struct er
 	// In a pod, `ananta-kubernetes site` removes the former server from the cluster, and joins again.
 	SITE_EACH_ROLE (role, f->is_pod ? f->site.roles : 0)
 		site_plan_add(p, STEP_STOP, 1u << role, "stop the %s", site_roles[role].name);
-	if (!f->is_pod && f->site.stage != SITE_LEFT && plan_exit(f, p, err) != 0)
-		return err->code;
+	if (!f->is_pod && f->site.stage != SITE_LEFT)
+		TRY(plan_exit(f, p, err));
 	site_plan_add(p, STEP_REMOVE, f->site.roles, "delete this machine's configuration, keys and state");
 	return 0;
 }
@@ -622,8 +619,8 @@ static int plan_reset(const struct site_facts *f, struct site_plan *p, struct er
 
 static int check_member(const struct site_facts *f, const char *guide, struct error *err)
 {
-	if (check_system(f, err) != 0 || check_not_clone(f, err) != 0)
-		return err->code;
+	TRY(check_system(f, err));
+	TRY(check_not_clone(f, err));
 	if (f->site.stage == SITE_MEMBER)
 		return 0;
 	return error_set(err, ERR_CONFLICT,
@@ -632,20 +629,21 @@ static int check_member(const struct site_facts *f, const char *guide, struct er
 
 int site_plan_check_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err)
 {
-	return check_member(f, RECOVERY_GUIDE, err) != 0 ? (int)err->code : site_plan_rejoin(f, ret_reason, err);
+	TRY(check_member(f, RECOVERY_GUIDE, err));
+	return site_plan_rejoin(f, ret_reason, err);
 }
 
 int site_plan_renewal(const struct site_facts *f, struct site_plan *p, struct error *err)
 {
 	*p = (struct site_plan){ .site = f->site };
-	return check_member(f, RECOVERY_GUIDE, err) != 0 ? (int)err->code : site_plan_certificates(f, p, err);
+	TRY(check_member(f, RECOVERY_GUIDE, err));
+	return site_plan_certificates(f, p, err);
 }
 
 static int plan_maintenance(const struct site_request *r, const struct site_facts *f, struct site_plan *p,
                             struct error *err)
 {
-	if (check_member(f, r->verb == SITE_RECOVER ? RECOVERY_GUIDE : UPGRADE_GUIDE, err) != 0)
-		return err->code;
+	TRY(check_member(f, r->verb == SITE_RECOVER ? RECOVERY_GUIDE : UPGRADE_GUIDE, err));
 	warn_of_other_origin(f, p);
 	return r->verb == SITE_RECOVER ? site_plan_recovery(f, p, err) : site_plan_upgrade(f, p, err);
 }

@@ -1,10 +1,12 @@
 #include "manager/clients/cli/site/plan_maintenance.h"
 
+#include "common/base/scope.h"
 #include "manager/core/joining/join_rules.h"
 
 enum { MANAGER = 1 << JOIN_MANAGER, NODES = 1 << JOIN_MUX | 1 << JOIN_AGENT };
 
-// A manager that answers while a majority is up has a network problem, which going on alone would only make worse.
+// Checks that this machine's manager may go on alone. If a majority of the managers answers and none leads, the network
+// is at fault, and going on alone would only make that worse.
 static int check_survivor(const struct site_facts *f, struct error *err)
 {
 	const struct cluster_facts *c = &f->cluster;
@@ -37,8 +39,7 @@ int site_plan_recovery(const struct site_facts *f, struct site_plan *p, struct e
 {
 	if (f->cluster.has_leader)
 		return 0;
-	if (check_survivor(f, err) != 0)
-		return err->code;
+	TRY(check_survivor(f, err));
 	site_plan_warn(p, "go on only if the other managers are lost. The site loses any change that this manager has not "
 	                  "received. If the others are merely cut off, they stop when they reach it again, and save their "
 	                  "changes to a file");
@@ -68,8 +69,7 @@ int site_plan_certificates(const struct site_facts *f, struct site_plan *p, stru
 	unsigned expired = 0;
 	if (!f->has_issuer || f->cluster.is_removed)
 		return 0;
-	if (site_plan_authority_renewal(f, p, err) != 0)
-		return err->code;
+	TRY(site_plan_authority_renewal(f, p, err));
 	SITE_EACH_ROLE (role, f->site.roles)
 		expired |= (unsigned)(f->roles[role].is_expired && f->roles[role].is_started) << role;
 	SITE_EACH_ROLE (role, expired)

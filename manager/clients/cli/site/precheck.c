@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/prose.h"
+#include "common/base/scope.h"
 #include "common/model/shared_names.h"
 #include "manager/clients/cli/site/choice.h"
 
@@ -14,7 +15,7 @@ struct precheck {
 	struct precheck_warnings *warnings;
 };
 
-__attribute__((format(printf, 2, 3))) static void warn(const struct precheck *c, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void add_warning(const struct precheck *c, const char *format, ...)
 {
 	va_list args;
 	CHECK(c->warnings->n < PRECHECK_WARNINGS_MAX);
@@ -29,7 +30,8 @@ static bool shares_interface(const struct precheck *c)
 	return join_roles_have(c->roles, JOIN_MUX) || join_roles_have(c->roles, JOIN_AGENT);
 }
 
-// NULL: the site has no address of this family, or the machine has lost its second one.
+// Returns the machine's address of this family, or NULL if the site has none, or if the machine has lost its second
+// address.
 static const struct machine_address *own_address(const struct precheck *c, bool is_ip6)
 {
 	return choice_find_address(&c->facts->network, c->site->interface, &c->site->addresses[is_ip6].prefix.addr);
@@ -80,10 +82,12 @@ static int check_hooks(const struct precheck *c, struct error *err)
 		has_earlier |= hooks->slots[is_egress][is_mux].has_earlier;
 	}
 	if (has_earlier || hooks->has_xdp)
-		warn(c, "%s of %s runs before Ananta's filters, and must pass their packets on: docs/guides/other-software.md",
-		     hooks->has_xdp ? "an XDP program" : "a tc filter", interface);
+		add_warning(
+			c, "%s of %s runs before Ananta's filters, and must pass their packets on: docs/guides/other-software.md",
+			hooks->has_xdp ? "an XDP program" : "a tc filter", interface);
 	if (hooks->has_lro)
-		warn(c, "Ananta turns large receive offload off on %s, which makes some NICs reset their link once", interface);
+		add_warning(c, "Ananta turns large receive offload off on %s, which makes some NICs reset their link once",
+		            interface);
 	return 0;
 }
 
@@ -98,14 +102,15 @@ static int check_leases(const struct precheck *c, struct error *err)
 		const bool is_second = is_ip6 && c->site->addresses[0].is_set;
 		ip_addr_format(&c->site->addresses[is_ip6].prefix.addr, text);
 		if (a == nullptr && c->site->addresses[is_ip6].is_set)
-			warn(c,
-			     "%s no longer has the address %s, so this machine cannot serve IPv6 VIPs: docs/guides/interfaces.md",
-			     c->site->interface, text);
+			add_warning(
+				c, "%s no longer has the address %s, so this machine cannot serve IPv6 VIPs: docs/guides/interfaces.md",
+				c->site->interface, text);
 		else if (a != nullptr && a->is_leased && is_second)
-			warn(c, "%s comes from %s. IPv4 VIPs do not need it, but make it static before you create an IPv6 VIP",
-			     text, source);
+			add_warning(c,
+			            "%s comes from %s. IPv4 VIPs do not need it, but make it static before you create an IPv6 VIP",
+			            text, source);
 		else if (a != nullptr && a->is_leased)
-			warn(c, "%s comes from %s, and must not change: reserve it, or make it static", text, source);
+			add_warning(c, "%s comes from %s, and must not change: reserve it, or make it static", text, source);
 	}
 	return 0;
 }
@@ -118,7 +123,7 @@ static bool is_ethernet(const struct machine_network *n, const char *interface)
 	return false;
 }
 
-// None of these is a refusal, because the site may have no clients beyond its own subnet.
+// Only warns of unsuitable default routes, because the site may have no clients beyond its own subnet.
 static int check_default_routes(const struct precheck *c, struct error *err)
 {
 	const struct machine_network *n = &c->facts->network;
@@ -129,20 +134,21 @@ static int check_default_routes(const struct precheck *c, struct error *err)
 		if (own_address(c, is_ip6) == nullptr || strcmp(interface, c->site->interface) == 0)
 			continue;
 		if (interface[0] == '\0' && !is_second)
-			warn(c,
-			     "this machine has no default route for IPv%d, so its services cannot answer clients behind a router",
-			     version);
+			add_warning(
+				c, "this machine has no default route for IPv%d, so its services cannot answer clients behind a router",
+				version);
 		else if (interface[0] != '\0' && !is_ethernet(n, interface))
-			warn(c,
-			     "the default route of IPv%d uses %s, which is not an Ethernet interface, so this machine's services "
-			     "cannot answer a VIP's clients by that route: docs/guides/interfaces.md",
-			     version, interface);
+			add_warning(
+				c,
+				"the default route of IPv%d uses %s, which is not an Ethernet interface, so this machine's services "
+				"cannot answer a VIP's clients by that route: docs/guides/interfaces.md",
+				version, interface);
 		else if (interface[0] != '\0')
-			warn(c,
-			     "the default route of IPv%d uses %s. Unless %s has a route to a VIP's client, too, the replies leave "
-			     "by "
-			     "%s, and the router there must accept the VIP as their source: docs/guides/interfaces.md",
-			     version, interface, c->site->interface, interface);
+			add_warning(
+				c,
+				"the default route of IPv%d uses %s. Unless %s has a route to a VIP's client, too, the replies leave "
+				"by %s, and the router there must accept the VIP as their source: docs/guides/interfaces.md",
+				version, interface, c->site->interface, interface);
 	}
 	return 0;
 }
@@ -155,14 +161,14 @@ static int check_firewall(const struct precheck *c, struct error *err)
 	if (firewall == nullptr)
 		return 0;
 	if (join_roles_have(c->roles, JOIN_MANAGER))
-		warn(c,
-		     "%s drops incoming connections by default: open TCP %d and %d for the other machines, as "
-		     "docs/guides/installing.md shows",
-		     firewall, SITE_API_PORT, SITE_RAFT_PORT);
+		add_warning(c,
+		            "%s drops incoming connections by default: open TCP %d and %d for the other machines, as "
+		            "docs/guides/installing.md shows",
+		            firewall, SITE_API_PORT, SITE_RAFT_PORT);
 	if (join_roles_have(c->roles, JOIN_GATEWAY))
-		warn(c, "%s also hides the console: open TCP %u for your browser", firewall, c->site->gateway_port);
+		add_warning(c, "%s also hides the console: open TCP %u for your browser", firewall, c->site->gateway_port);
 	if (join_roles_have(c->roles, JOIN_AGENT))
-		warn(c, "%s also filters the connections of VIPs: open your servers' ports on all interfaces", firewall);
+		add_warning(c, "%s also filters the connections of VIPs: open your servers' ports on all interfaces", firewall);
 	return 0;
 }
 
@@ -174,7 +180,6 @@ int precheck_network(const struct site_facts *f, const struct site *s, unsigned 
 	};
 	const struct precheck c = { .facts = f, .site = s, .roles = roles, .warnings = warnings };
 	for (size_t i = 0; i < countof(checks); i++)
-		if (checks[i](&c, err) != 0)
-			return err->code;
+		TRY(checks[i](&c, err));
 	return 0;
 }

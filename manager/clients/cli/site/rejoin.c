@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 #include <sys/stat.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/cli/shell/call.h"
 #include "manager/clients/cli/shell/consent.h"
 #include "manager/clients/cli/shell/dispatch.h"
@@ -13,7 +14,8 @@
 
 enum { TOKEN_TTL_S = 300 };
 
-// `join` does the rest, and shows its own plan. It runs in this process, so the token appears in no command line.
+// Runs `join`, which does the rest and shows its own plan. It runs in this process, so the token appears in no command
+// line.
 static enum status run_join(const struct options *o, const json_t *invitation)
 {
 	static struct options options;
@@ -31,21 +33,17 @@ static enum status run_join(const struct options *o, const json_t *invitation)
 
 static enum status replace_manager(const struct options *o, uint64_t listed_id)
 {
-	struct cli site = {};
+	SCOPED(cli_fini) struct cli site = {};
 	struct error err = {};
-	json_t *invitation = nullptr;
-	enum status status;
-	if ((listed_id != 0 && site_cluster_remove_manager(listed_id, &err) != 0) ||
-	    site_cluster_connect(SITE_OPERATOR_DIR, &site, &err) != 0)
-		status = cli_report(&err);
-	else
-		status = cli_call(&site, "token.create", json_pack("{s:[s], s:i}", "roles", "manager", "ttl", TOKEN_TTL_S),
-		                  &invitation);
-	cli_fini(&site);
-	if (status == STATUS_DONE)
-		status = run_join(o, invitation);
-	json_decref(invitation);
-	return status;
+	json_auto_t *invitation = nullptr;
+	if (listed_id != 0 && site_cluster_remove_manager(listed_id, &err) != 0)
+		return cli_report(&err);
+	if (site_cluster_connect(SITE_OPERATOR_DIR, &site, &err) != 0)
+		return cli_report(&err);
+	const enum status status =
+		cli_call(&site, "token.create", json_pack("{s:[s], s:i}", "roles", "manager", "ttl", TOKEN_TTL_S), &invitation);
+	cli_fini(&site); // `join` makes its own connections
+	return status == STATUS_DONE ? run_join(o, invitation) : status;
 }
 
 static enum status refuse_rejoin(const struct error *err)
@@ -54,7 +52,7 @@ static enum status refuse_rejoin(const struct error *err)
 	return err->code == ERR_UNAVAILABLE || err->code == ERR_TIMEOUT ? STATUS_UNREACHABLE : STATUS_REFUSED;
 }
 
-// Leaves the facts as they are after the renewal.
+// Runs the steps of the renewal, and then gathers the facts again.
 static enum status renew_certificates(const struct options *o, const struct site_request *request,
                                       const struct site_plan *plan, struct site_facts *facts)
 {

@@ -30,7 +30,7 @@ static enum status find_leader(struct cli *cli, struct cluster_view *view)
 	return status;
 }
 
-// The steps of `cluster recover`. They make no keys, so the restricted OpenSSL of a connected command suffices.
+// Runs the steps of `cluster recover`. They make no keys, so the restricted OpenSSL of a connected command suffices.
 static int recover_site(struct error *err)
 {
 	static struct site_facts facts;

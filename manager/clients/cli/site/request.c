@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "common/base/list_reader.h"
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/input_file.h"
 #include "common/model/fields.h"
 #include "common/model/typed_addr.h"
@@ -19,8 +19,7 @@ static int read_addresses(const char *list, struct site_request *r, struct error
 		return ERR_INVALID;
 	for (struct list_reader l = { .rest = list }; list_next(&l);) {
 		struct ip_prefix p;
-		if (typed_prefix_parse_any(l.item, &p, err) != 0)
-			return err->code;
+		TRY(typed_prefix_parse_any(l.item, &p, err));
 		if (!ip_addr_is_usable(&p.addr))
 			return error_set(err, ERR_INVALID, "%s cannot be used: %s", l.item, ip_addr_problem(&p.addr));
 		struct ip_addr *slot = &r->addresses[!ip_addr_is_v4(&p.addr)];
@@ -107,7 +106,7 @@ static int read_token(const struct options *o, struct token_text *ret_token, str
 {
 	const char *token = options_get(o, "--token");
 	const char *file = options_get(o, "--token-file");
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if ((token == nullptr) == (file == nullptr))
 		return error_set(err, ERR_INVALID,
@@ -118,9 +117,7 @@ static int read_token(const struct options *o, struct token_text *ret_token, str
 		err->code = ERR_INVALID;
 		return ERR_INVALID;
 	}
-	const int code = token_text_parse(text, ret_token, err);
-	memory_free(text);
-	return code;
+	return token_text_parse(text, ret_token, err);
 }
 
 int request_read_invitation(const struct options *o, const char *manager, struct site_request *r, struct invitation *i,
@@ -130,8 +127,7 @@ int request_read_invitation(const struct options *o, const char *manager, struct
 	struct manager_names names = {};
 	struct ip_addr addr;
 	uint16_t port;
-	if (read_token(o, &i->token, err) != 0)
-		return err->code;
+	TRY(read_token(o, &i->token, err));
 	if (typed_addr_parse(manager, &addr, nullptr) == 0)
 		manager = ip_endpoint_format(&addr, SITE_API_PORT, with_port);
 	else if (strchr(manager, ':') == nullptr &&

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/cli/site/system.h"
 
 // anantactl stays root, because root owns its certificate and may have to renew it. unbound changes to its own user.
@@ -39,9 +40,8 @@ int resolver_unit_enable(const char *options, struct error *err)
 		(void)fprintf(file, unit_text, options);
 	if (file == nullptr || fclose(file) != 0)
 		return error_set(err, ERR_IO, "cannot write " RESOLVER_UNIT_FILE ": %s", strerror(errno));
-	if (system_make_dir(RESOLVER_DIR, 0750, err) != 0 ||
-	    system_run(WORDS("systemctl", "enable", "ananta-resolver"), err) != 0)
-		return err->code;
+	TRY(system_make_dir(RESOLVER_DIR, 0750, err));
+	TRY(system_run(WORDS("systemctl", "enable", "ananta-resolver"), err));
 	if (system_run(WORDS("systemctl", "restart", "ananta-resolver"), err) == 0)
 		return 0;
 	(void)!resolver_unit_remove(err);
@@ -54,8 +54,7 @@ int resolver_unit_remove(struct error *err)
 {
 	if (!system_is_used(RESOLVER_UNIT_FILE))
 		return 0;
-	if (system_run(WORDS("systemctl", "disable", "--now", "--no-reload", "ananta-resolver"), err) != 0 ||
-	    system_remove_all(WORDS(RESOLVER_UNIT_FILE, RESOLVER_DIR), err) != 0)
-		return err->code;
+	TRY(system_run(WORDS("systemctl", "disable", "--now", "--no-reload", "ananta-resolver"), err));
+	TRY(system_remove_all(WORDS(RESOLVER_UNIT_FILE, RESOLVER_DIR), err));
 	return system_run(WORDS("systemctl", "daemon-reload"), err);
 }

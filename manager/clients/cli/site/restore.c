@@ -3,6 +3,8 @@
 #include <limits.h>
 #include <stdcountof.h>
 
+#include "common/base/scope.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/cluster/repair_commands.h"
 #include "manager/clients/cli/pki/revocation_commands.h"
@@ -13,16 +15,12 @@
 static int load_backup(const struct site_request *r, struct error *err)
 {
 	const struct cluster_view *view;
-	if (site_cluster_view(SITE_OPERATOR_DIR, &view, err) != 0)
-		return err->code;
+	TRY(site_cluster_view(SITE_OPERATOR_DIR, &view, err));
 	if (cluster_view_best(view)->cluster_id == r->backup.cluster_id)
 		return 0;
-	struct cli cli = {};
-	int code = site_cluster_connect_operator(&cli, err);
-	if (code == 0)
-		code = backup_load(&cli, r->restore, err);
-	cli_fini(&cli);
-	return code;
+	SCOPED(cli_fini) struct cli cli = {};
+	TRY(site_cluster_connect_operator(&cli, err));
+	return backup_load(&cli, r->restore, err);
 }
 
 // The site's old managers yield to this one when they come back. If one of them leads at this very moment, the site was
@@ -37,8 +35,7 @@ static int supersede_site(const struct cli *cli, const struct site_request *r, s
 		return error_set(err, ERR_IO, "%s cannot be read", site_roles[JOIN_MANAGER].config);
 	for (old.n_managers = 0; old.n_managers < listed->n_managers && old.n_managers < REPLICAS_MAX; old.n_managers++)
 		old.managers[old.n_managers] = listed->managers[old.n_managers].api;
-	if (cluster_view_ask(&old, false, &view, err) != 0)
-		return err->code;
+	TRY(cluster_view_ask(&old, false, &view, err));
 	for (const struct replica_view *m = view.items; m < view.items + view.n; m++)
 		if (m->has_answered && m->reply.is_leader && m->reply.cluster_id == r->backup.cluster_id &&
 		    strcmp(m->info.api, own.api) != 0) {
@@ -55,22 +52,22 @@ static int fetch_state(struct cli *cli, struct error *err)
 {
 	static const enum object_kind kinds[] = { OBJECT_HOST, OBJECT_VIP, OBJECT_STANDING, OBJECT_POOL };
 	store_fini(&cli->state);
-	int code = client_query(cli->client, query_all(OBJECT_MUX, 0), &cli->state, err);
-	for (size_t i = 0; code == 0 && i < countof(kinds); i++)
-		code = client_query_more(cli->client, query_all(kinds[i], 0), &cli->state, err);
-	return code;
+	TRY(client_query(cli->client, query_all(OBJECT_MUX, 0), &cli->state, err));
+	for (size_t i = 0; i < countof(kinds); i++)
+		TRY(client_query_more(cli->client, query_all(kinds[i], 0), &cli->state, err));
+	return 0;
 }
 
-// The fetched state has no managers and no DIPs, so this machine's manager stays, and the old addresses count as free.
+// Lets this machine take the place of the backup's server with this name or address. The fetched state has no managers
+// and no DIPs, so this machine's manager stays, and the old addresses count as free.
 static int succeed_server(struct cli *cli, const struct join_machine *own, const char *key, struct error *err)
 {
 	const struct ip_addr addrs[2] = { own->addr, own->addr6 };
 	struct lost_server lost;
-	struct change_list changes = {};
+	SCOPED(change_list_fini) struct change_list changes = {};
 	uint64_t version;
 	bool is_unchanged;
-	if (fetch_state(cli, err) != 0)
-		return err->code;
+	TRY(fetch_state(cli, err));
 	if (!lost_server_find(&cli->state, key, &lost))
 		return 0;
 	if (strcmp(lost.name, own->name) == 0 && memcmp(lost.addrs, addrs, sizeof addrs) == 0)
@@ -81,11 +78,8 @@ static int succeed_server(struct cli *cli, const struct join_machine *own, const
 	if (code == 0)
 		code = lost_server_move_preferences(&cli->state, lost.name, own->name, &changes);
 	if (code != 0)
-		error_set(err, ERR_NO_MEMORY, "out of memory");
-	else
-		code = transaction_submit(cli->client, &changes, &(struct command_terms){}, &version, &is_unchanged, err);
-	change_list_fini(&changes);
-	return code;
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return transaction_submit(cli->client, &changes, &(struct command_terms){}, &version, &is_unchanged, err);
 }
 
 // The backup may say that an earlier machine of this name was removed or replaced.
@@ -107,22 +101,15 @@ static int admit_role(const struct store *state, const struct site *s, enum join
 
 int restore_site(const struct site *s, const struct site_request *r, struct error *warning, struct error *err)
 {
-	char text[2][IP_ADDR_TEXT_BYTES];
 	const struct join_machine own = site_machine(s);
-	const char *keys[] = { own.name, ip_addr_format(&own.addr, text[0]), ip_addr_format(&own.addr6, text[1]) };
-	struct cli cli = {};
-	int code = load_backup(r, err);
-	if (code == 0)
-		code = site_cluster_connect(SITE_OPERATOR_DIR, &cli, err);
-	for (size_t i = 0; code == 0 && i < countof(keys); i++)
-		code = succeed_server(&cli, &own, keys[i], err);
-	if (code == 0)
-		code = fetch_state(&cli, err);
+	const char *keys[] = { own.name, IP_ADDR_TEXT(&own.addr), IP_ADDR_TEXT(&own.addr6) };
+	SCOPED(cli_fini) struct cli cli = {};
+	TRY(load_backup(r, err));
+	TRY(site_cluster_connect(SITE_OPERATOR_DIR, &cli, err));
+	for (size_t i = 0; i < countof(keys); i++)
+		TRY(succeed_server(&cli, &own, keys[i], err));
+	TRY(fetch_state(&cli, err));
 	SITE_EACH_ROLE (role, s->roles & ~(1u << JOIN_MANAGER))
-		if (code == 0)
-			code = admit_role(&cli.state, s, role, err);
-	if (code == 0)
-		code = supersede_site(&cli, r, warning, err);
-	cli_fini(&cli);
-	return code;
+		TRY(admit_role(&cli.state, s, role, err));
+	return supersede_site(&cli, r, warning, err);
 }

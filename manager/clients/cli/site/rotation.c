@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/tls/certificate_text.h"
 #include "manager/clients/cli/shell/ack_wait.h"
 #include "manager/clients/cli/shell/polling.h"
@@ -39,8 +40,7 @@ static int ask_manager(const struct cli *cli, struct manager_issuers *m, const s
 		return error_set(err, ERR_MALFORMED, "manager %llu: its answer cannot be used", (unsigned long long)m->info.id);
 	}
 	memory_free(m->authorities);
-	m->authorities = answer->authorities;
-	answer->authorities = nullptr;
+	m->authorities = TAKE(answer->authorities);
 	m->has_issuer = answer->certificate != nullptr && certificate_parse(answer->certificate, &m->issuer, nullptr) == 0;
 	message_fini(&reply);
 	return issuer_list_parse(m->authorities, &m->list, err);
@@ -153,7 +153,8 @@ static int choose_ca(const struct options *o, struct rotation *r, struct error *
 	return check_kept_ca(r, err);
 }
 
-// A certificate that the CA has signed itself outlasts the issuer.
+// Returns true if the operator's own certificate must be replaced. A certificate that the CA has signed itself outlasts
+// the issuer.
 static bool needs_own_certificate(const struct cli *cli, const struct rotation *r)
 {
 	struct certificate ca;
@@ -176,8 +177,7 @@ static int check_rotation(const struct cli *cli, struct rotation *r, struct erro
 		return error_set(err, ERR_CONFLICT,
 		                 "this machine's clock is over an hour ahead of the site's time, so the managers would refuse "
 		                 "the new issuer; see `anantactl status`");
-	if (choose_ca(cli->options, r, err) != 0)
-		return err->code;
+	TRY(choose_ca(cli->options, r, err));
 	if (needs_own_certificate(cli, r) && access(cli_credentials_dir(cli), W_OK) != 0)
 		return error_set(err, ERR_INVALID, "your own certificate must be replaced too, but you cannot write to %s",
 		                 cli_credentials_dir(cli));
@@ -186,7 +186,7 @@ static int check_rotation(const struct cli *cli, struct rotation *r, struct erro
 
 static void print_unreachable(const struct rotation *r, FILE *out, const char *before, const char *after)
 {
-	json_t *names = holders_list_unreachable(&r->holders);
+	json_auto_t *names = holders_list_unreachable(&r->holders);
 	const size_t n = json_array_size(names);
 	for (size_t i = 0; i < n && i < NAMES_SHOWN; i++)
 		fprintf(out, "%s%s", i == 0 ? before : ", ", json_string_value(json_array_get(names, i)));
@@ -194,15 +194,14 @@ static void print_unreachable(const struct rotation *r, FILE *out, const char *b
 		fprintf(out, " and %zu more", n - NAMES_SHOWN);
 	if (n > 0)
 		fprintf(out, "%s\n", after);
-	json_decref(names);
 }
 
-static bool stays(const struct rotation *r, const struct certificate *ca)
+static bool is_ca_kept(const struct rotation *r, const struct certificate *ca)
 {
 	return r->ca.certificate != nullptr && has_authority(r->ca.certificate, ca->fingerprint);
 }
 
-// Each CA is named at the first manager that has it.
+// Prints each CA that the rotation drops, only once: at the first manager that has it.
 static void print_dropped_cas(const struct rotation *r)
 {
 	struct certificate ca;
@@ -211,7 +210,7 @@ static void print_dropped_cas(const struct rotation *r)
 			const struct manager_issuers *first = r->managers;
 			while (!has_authority(first->authorities, ca.fingerprint))
 				first++;
-			if (first == m && !stays(r, &ca))
+			if (first == m && !is_ca_kept(r, &ca))
 				fprintf(stderr, "The CA \"%s\" (%.16s) is dropped, with all that it has signed.\n",
 				        CERTIFICATE_NAME_TEXT(ca.subject), ca.fingerprint);
 		}
@@ -254,8 +253,8 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 static int revoke_join_tokens(struct cli *cli, struct rotation *r, struct error *err)
 {
 	store_fini(&cli->state);
-	int code = client_query(cli->client, query_all(OBJECT_TOKEN, 0), &cli->state, err);
-	for (uint32_t i = 0; code == 0 && i < cli->state.tokens.n; i++) {
+	TRY(client_query(cli->client, query_all(OBJECT_TOKEN, 0), &cli->state, err));
+	for (uint32_t i = 0; i < cli->state.tokens.n; i++) {
 		struct token token = *(const struct token *)store_at(&cli->state.tokens, i);
 		struct change put = { .key = object_key_of(OBJECT_TOKEN, &token), .token = &token };
 		uint64_t version;
@@ -263,12 +262,13 @@ static int revoke_join_tokens(struct cli *cli, struct rotation *r, struct error 
 			continue;
 		r->n_revoked_tokens += strcmp(token_state_name(&token, clock_ms(CLOCK_REALTIME)), "active") == 0;
 		token.is_revoked = true;
-		code = client_command(cli->client, &(struct change_list){ 1, 1, &put }, &version, err);
+		TRY(client_command(cli->client, &(struct change_list){ 1, 1, &put }, &version, err));
 	}
-	return code;
+	return 0;
 }
 
-// A token takes its descendants with it, so the list is read again after each one.
+// Revokes all access tokens. Revoking a token also revokes its descendants, so the list is read again after each
+// revocation.
 static int revoke_access_tokens(struct cli *cli, struct rotation *r, struct error *err)
 {
 	const struct access_request first = { .step = ACCESS_LIST, .limit = 1 };
@@ -286,7 +286,8 @@ static int revoke_access_tokens(struct cli *cli, struct rotation *r, struct erro
 	return err->code;
 }
 
-// The old issuer could sign any operator's name, so a token's creator proves nothing.
+// Revokes all tokens, whoever has created them. The old issuer could sign any operator's name, so a token's creator
+// proves nothing.
 static enum status revoke_tokens(struct cli *cli, struct rotation *r)
 {
 	struct error err = {};
@@ -299,7 +300,8 @@ static enum status revoke_tokens(struct cli *cli, struct rotation *r)
 
 // ---- running ----
 
-// Such a certificate was meant to last longer, so its successor must not inherit its short life.
+// Returns true if the certificate expires together with a CA. It was then meant to last longer, so its successor must
+// not inherit its short life.
 static bool ends_with_ca(const struct manager_issuers *m, const struct certificate *c)
 {
 	struct certificate ca;
@@ -319,8 +321,8 @@ static int create_issuer(struct rotation *r, struct error *err)
 	struct pki_validity validity = { now_s - PKI_SKEW_S, now_s + KEYS_LASTING_DAYS * 86400ull };
 	certificate_format_time(now_s, today);
 	text_format(name, sizeof name, "Ananta authority of %s", today);
-	if (r->ca.key == nullptr && pki_create_authority(name, &validity, &r->ca, err) != 0)
-		return err->code;
+	if (r->ca.key == nullptr)
+		TRY(pki_create_authority(name, &validity, &r->ca, err));
 	const uint64_t inherited_s = now_s + (old->until_s - old->from_s);
 	if (inherited_s > validity.until_s || !ends_with_ca(&r->managers[0], old))
 		validity.until_s = inherited_s;
@@ -334,7 +336,7 @@ static int create_issuer(struct rotation *r, struct error *err)
 	return pki_create_intermediate(&r->ca, name, &validity, &r->issuer, err);
 }
 
-// The operator's own ca.crt follows the managers', if it can be written.
+// Sends one step of the rotation to each manager. The operator's own ca.crt follows theirs, if it can be written.
 static int run_step(struct cli *cli, struct rotation *r, enum issuer_step step, struct error *err)
 {
 	struct issuer_change change = { .step = step,
@@ -345,8 +347,7 @@ static int run_step(struct cli *cli, struct rotation *r, enum issuer_step step, 
 		change.replaces_ca = r->replaces_ca;
 	}
 	for (uint32_t i = 0; i < r->n_managers; i++)
-		if (ask_manager(cli, &r->managers[i], &change, err) != 0)
-			return err->code;
+		TRY(ask_manager(cli, &r->managers[i], &change, err));
 	if (access(cli_credentials_dir(cli), W_OK) != 0)
 		return 0;
 	return credentials_install_authorities(cli->credentials, r->managers[0].authorities, err);
@@ -359,16 +360,11 @@ static int renew_own_certificate(struct cli *cli, const struct rotation *r, stru
 	const bool is_root = strcmp(cli_credentials_dir(cli), SITE_OPERATOR_DIR) == 0; // it lasts as long as the issuer
 	const struct pki_validity validity = { now_s - PKI_SKEW_S,
 		                                   is_root ? now_s + KEYS_LASTING_DAYS * 86400ull : own->until_s };
-	struct pki_pair request = {};
-	char *chain = nullptr;
-	int code = pki_make_request(&request, err);
-	if (code == 0)
-		code = pki_sign_request(&r->issuer, &own->identity, request.certificate, &validity, &chain, err);
-	if (code == 0)
-		code = credentials_install(cli->credentials, &(struct credentials_pem){ nullptr, chain, request.key }, err);
-	memory_free(chain);
-	pki_pair_fini(&request);
-	return code;
+	SCOPED(pki_pair_fini) struct pki_pair request = {};
+	SCOPED_MEMORY char *chain = nullptr;
+	TRY(pki_make_request(&request, err));
+	TRY(pki_sign_request(&r->issuer, &own->identity, request.certificate, &validity, &chain, err));
+	return credentials_install(cli->credentials, &(struct credentials_pem){ nullptr, chain, request.key }, err);
 }
 
 // The managers close connections that were made with an outgoing certificate.
@@ -392,34 +388,30 @@ static enum status wait_for_holders(struct cli *cli, struct rotation *r, const c
 	return STATUS_UNREACHABLE;
 }
 
-static enum status begin_rotation(struct cli *cli, struct rotation *r)
+static int begin_rotation(struct cli *cli, struct rotation *r, struct error *err)
 {
-	struct error err = {};
 	const bool is_ca_new = r->ca.key == nullptr;
-	int code = create_issuer(r, &err);
-	if (code == 0)
-		code = run_step(cli, r, ISSUER_ADD_CA, &err);
-	if (code == 0 && needs_own_certificate(cli, r))
-		code = renew_own_certificate(cli, r, &err);
-	if (code == 0)
-		code = run_step(cli, r, ISSUER_BEGIN, &err);
-	if (code == 0 && is_ca_new)
-		code = pki_write_authority(r->ca_dir, &r->ca, &err);
-	return code == 0 ? reconnect(cli) : cli_report(&err);
+	TRY(create_issuer(r, err));
+	TRY(run_step(cli, r, ISSUER_ADD_CA, err));
+	if (needs_own_certificate(cli, r))
+		TRY(renew_own_certificate(cli, r, err));
+	TRY(run_step(cli, r, ISSUER_BEGIN, err));
+	return is_ca_new ? pki_write_authority(r->ca_dir, &r->ca, err) : 0;
 }
 
-// A site that is restored with this CA then refuses the old issuers too.
+// Writes the issuer list into the CA's ca.crt, so that a site that is restored with this CA refuses the old issuers
+// too.
 static void note_list_in_ca(const struct rotation *r)
 {
 	struct error err = {};
 	const char *certificate = strstr(r->ca.certificate, "-----BEGIN");
-	char *text = certificate != nullptr ? issuer_list_format(&r->managers[0].list, certificate) : nullptr;
+	SCOPED_MEMORY char *text = certificate != nullptr ? issuer_list_format(&r->managers[0].list, certificate) : nullptr;
 	if (text != nullptr && credentials_write_text(r->ca_dir, "ca.crt", text, false, &err) != 0)
 		cli_complain("warning: the CA's directory does not name the new issuer: %s", err.text);
-	memory_free(text);
 }
 
-// A manager that joined in between may have got the new issuer with a stolen token.
+// Makes the managers refuse the old issuer, unless a manager has joined meanwhile: it may have got the new issuer with
+// a stolen token.
 static enum status finish_rotation(struct cli *cli, struct rotation *r)
 {
 	static struct cluster_view view;
@@ -436,7 +428,10 @@ static enum status finish_rotation(struct cli *cli, struct rotation *r)
 
 enum status rotation_run(struct cli *cli, struct rotation *r)
 {
-	enum status status = begin_rotation(cli, r);
+	struct error err = {};
+	if (begin_rotation(cli, r, &err) != 0)
+		return cli_report(&err);
+	enum status status = reconnect(cli);
 	if (status == STATUS_DONE)
 		status = revoke_tokens(cli, r);
 	if (status == STATUS_DONE)

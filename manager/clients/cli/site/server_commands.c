@@ -50,7 +50,7 @@ static enum status check_lost(struct cli *cli, const char *operand, const struct
 	return STATUS_REFUSED;
 }
 
-// They belong to the attached address, and end with it.
+// Warns of the policies of the lost server's own addresses. A policy belongs to the attached address, and ends with it.
 static enum status warn_of_policies(struct cli *cli, const struct lost_server *lost)
 {
 	const enum status status = cli_query_more(cli, query_name(OBJECT_DIP, QUERY_HOST, lost->name, WITH_POLICY));
@@ -106,7 +106,7 @@ static enum status plan_removal(struct cli *cli, const char *operand, struct rem
 	return STATUS_REFUSED;
 }
 
-// Removal ends only the identities of its programs.
+// Warns that the server's disk still holds keys. Its removal ends only the identities of its programs.
 static void warn_of_keys(const struct cli *cli, const struct removal *r)
 {
 	if (r->lost.manager_id != 0 && !cli->options->is_json)
@@ -132,8 +132,8 @@ static enum status remove_server(struct cli *cli, const char *operand)
 	return report_change(cli, "server", operand, is_present ? "removed" : "unchanged", version, nullptr);
 }
 
-// 0 leaves the choice to the leader. A recovery or a restore has forgotten the server's manager, so a server with both
-// other roles gets one whenever the site has too few.
+// Returns the successor's roles, or 0 to leave the choice to the leader. A recovery or a restore has forgotten the
+// server's manager, so a server with a mux and a host gets a manager whenever the site has too few.
 static uint32_t choose_roles(const struct store *s, const struct removal *r)
 {
 	const struct lost_server *lost = &r->lost;
@@ -195,7 +195,7 @@ static enum status replace_server(struct cli *cli, const char *operand)
 
 // clang-format off
 #define OPERAND_SERVER OPERAND("SERVER", VALUE_HOST, .argument = "name", .completion = OFFER_SERVER)
-// These commands look it up themselves, because it may be removed already, or have only a manager.
+// These commands look the server up themselves, because it may be removed already, or have only a manager.
 #define OPERAND_LOST_SERVER OPERAND("SERVER", VALUE_TEXT, .completion = OFFER_SERVER)
 #define OPTION_STOP_VMS \
 	FLAG("--stop-vms", "mark its VMs as stopped. They keep their addresses, and can start on any host")

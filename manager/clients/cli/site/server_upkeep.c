@@ -50,14 +50,13 @@ void server_print_list(const json_t *servers)
 // Shows the plan's warnings, and asks if a VIP depends on the server.
 static enum status confirm_drain(struct cli *cli, const char *name)
 {
-	json_t *plan = nullptr;
+	json_auto_t *plan = nullptr;
 	enum status status = cli_call(cli, "server.drain", json_pack("{s:s, s:b}", "name", name, "dry_run", true), &plan);
 	if (status != STATUS_DONE)
 		return status;
 	const bool has_risk = json_array_size(json_object_get(plan, "risks")) > 0;
 	const bool is_confirmed = options_has(cli->options, "--yes");
 	print_warnings(json_object_get(plan, "warnings"));
-	json_decref(plan);
 	json_object_set_new(cli->args, "force", json_boolean(has_risk || is_confirmed));
 	if (!has_risk || is_confirmed)
 		return STATUS_DONE;
@@ -69,7 +68,7 @@ static enum status confirm_drain(struct cli *cli, const char *name)
 	return STATUS_REFUSED;
 }
 
-// Says what the drain waits for first. False: it has ended.
+// Writes the first thing that the drain still waits for. Returns false if the drain has ended.
 static bool describe_wait(const json_t *progress, char line[LINE_BYTES])
 {
 	const char *role = json_string_value(json_array_get(json_object_get(progress, "waits_for"), 0));
@@ -89,13 +88,13 @@ static bool describe_wait(const json_t *progress, char line[LINE_BYTES])
 	return true;
 }
 
-// Sets "left" and "serving", and "end" once the drain has ended.
+// Asks for the progress of the drain. Sets "left" and "serving" in the report, and "end" once the drain has ended.
 static enum status poll_drain(struct cli *cli, const char *name, json_t *report, char line[LINE_BYTES])
 {
 	struct api_call call;
-	json_t *progress = nullptr;
+	json_auto_t *progress = nullptr;
 	json_t *args = json_pack("{s:s, s:O}", "name", name, "version", json_object_get(report, "version"));
-	enum status status = cli_try(cli, "server.progress", args, &call, &progress);
+	const enum status status = cli_try(cli, "server.progress", args, &call, &progress);
 	if (status != STATUS_DONE)
 		return status;
 	const json_t *host = json_object_get(progress, "host");
@@ -104,12 +103,11 @@ static enum status poll_drain(struct cli *cli, const char *name, json_t *report,
 	json_object_set_new(report, "serving", serving != nullptr ? json_incref(serving) : json_array());
 	if (call.err.code == ERR_NOT_FOUND || json_is_false(json_object_get(progress, "drained"))) {
 		cli_complain("server drain: %s is no longer drained", name);
-		status = STATUS_REFUSED;
-	} else if (!describe_wait(progress, line)) {
-		json_object_set_new(report, "end", json_string("ready"));
+		return STATUS_REFUSED;
 	}
-	json_decref(progress);
-	return status;
+	if (!describe_wait(progress, line))
+		json_object_set_new(report, "end", json_string("ready"));
+	return STATUS_DONE;
 }
 
 static enum status wait_for_server(struct cli *cli, const char *name, json_t *report)
@@ -132,7 +130,7 @@ static enum status wait_for_server(struct cli *cli, const char *name, json_t *re
 	return STATUS_UNREACHABLE;
 }
 
-// Prints the end of a drain. After a forced one, the last backend of an endpoint still gets new connections.
+// Prints the end of a drain. After a forced drain, the last backend of an endpoint still gets new connections.
 static void print_ready(const char *name, const json_t *report)
 {
 	const uint64_t n_left = json_get_number(report, "left");
@@ -146,7 +144,7 @@ static void print_ready(const char *name, const json_t *report)
 
 enum status server_drain(struct cli *cli, const char *name)
 {
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
 	const bool waits = options_has(cli->options, "--wait");
 	enum status status = cli->is_plan ? STATUS_DONE : confirm_drain(cli, name);
 	if (status == STATUS_DONE)
@@ -162,6 +160,5 @@ enum status server_drain(struct cli *cli, const char *name)
 		cli_print_json(json_incref(result));
 	else if (waits && status == STATUS_DONE)
 		print_ready(name, result);
-	json_decref(result);
 	return status;
 }

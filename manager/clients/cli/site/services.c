@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/os/scoped.h"
 #include "common/io/rpc/manager_list.h"
 #include "common/io/os/pod.h"
 #include "common/model/node_state.h"
@@ -26,18 +27,15 @@ static int restart_in_pod(const char *config, struct error *err)
 	return error_set(err, ERR_IO, "%s: %s", config, strerror(errno));
 }
 
-// Returns when the program has ended.
+// Stops a program by removing its configuration, and returns when the program has ended.
 static int stop_in_pod(const char *config, struct error *err)
 {
 	char path[PATH_MAX];
-	if (system_remove(config, err) != 0)
-		return err->code;
+	TRY(system_remove(config, err));
 	text_format(path, sizeof path, "%s" POD_LOCK_SUFFIX, config);
-	const int lock = open(path, O_RDONLY | O_CLOEXEC);
-	if (lock >= 0) {
+	SCOPED_FD const int lock = open(path, O_RDONLY | O_CLOEXEC);
+	if (lock >= 0)
 		(void)flock(lock, LOCK_EX);
-		close(lock);
-	}
 	return 0;
 }
 
@@ -85,14 +83,13 @@ int services_stop(enum join_role role, struct error *err)
 	return code;
 }
 
-// ---- does it serve? Each check leaves the reason why not in *why ----
+// ---- checks that a role serves; each leaves the reason for a failure in *why ----
 
 static int check_manager(struct error *why)
 {
 	const struct cluster_view *view;
 	const uint64_t id = site_cluster_own_id();
-	if (site_cluster_view(SITE_OPERATOR_DIR, &view, why) != 0)
-		return why->code;
+	TRY(site_cluster_view(SITE_OPERATOR_DIR, &view, why));
 	for (const struct replica_view *m = view->items; m < view->items + view->n; m++)
 		if (m->info.id == id && m->has_answered && m->is_member &&
 		    (m->info.state == MEMBER_VOTES || m->info.state == MEMBER_STANDS_BY) && m->reply.leader_id != 0 &&
@@ -103,23 +100,17 @@ static int check_manager(struct error *why)
 	                 SITE_API_PORT, SITE_RAFT_PORT);
 }
 
-// Needs this machine's operator.
+// Asks the leader for the node's state. This needs an operator's certificate on this machine.
 static int check_at_leader(const struct site *s, enum node_role role, struct error *why)
 {
-	struct cli cli = {};
-	struct node_list *nodes = &cli.nodes;
-	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, why) == 0 &&
-	    client_get_nodes(cli.client, role, s->name, nodes, why) == 0) {
-		const char *state = nodes->n > 0 ? nodes->items[0].state : "unknown";
-		const enum node_state known = node_state_parse(state);
-		const bool serves = role == ROLE_MUX
-		                        ? known == NODE_ANNOUNCING || known == NODE_DRAINING || known == NODE_DRAINED
-		                        : !node_state_is_unreachable(known);
-		if (!serves)
-			error_set(why, ERR_UNAVAILABLE, "its state is %s", state);
-	}
-	cli_fini(&cli);
-	return why->code;
+	SCOPED(cli_fini) struct cli cli = {};
+	TRY(site_cluster_connect(SITE_OPERATOR_DIR, &cli, why));
+	TRY(client_get_nodes(cli.client, role, s->name, &cli.nodes, why));
+	const char *state = cli.nodes.n > 0 ? cli.nodes.items[0].state : "unknown";
+	const enum node_state known = node_state_parse(state);
+	const bool serves = role == ROLE_MUX ? known == NODE_ANNOUNCING || known == NODE_DRAINING || known == NODE_DRAINED
+	                                     : !node_state_is_unreachable(known);
+	return serves ? 0 : error_set(why, ERR_UNAVAILABLE, "its state is %s", state);
 }
 
 // A machine without an operator cannot ask for the mux's state, but it sees the configuration that the mux has saved.
@@ -135,8 +126,7 @@ static int check_mux(const struct site *s, struct error *why)
 static int check_agent(const struct site *s, struct error *why)
 {
 	struct message reply;
-	if (site_cluster_ask_agent(&reply, why) != 0)
-		return why->code;
+	TRY(site_cluster_ask_agent(&reply, why));
 	if (site_is_dedicated(s) && reply.status.version == 0)
 		error_set(why, ERR_UNAVAILABLE, "it has no configuration from the managers");
 	for (const struct optional_prefix *own = s->addresses; !site_is_dedicated(s) && own < s->addresses + 2; own++) {
@@ -153,7 +143,8 @@ static int check_agent(const struct site *s, struct error *why)
 	return check_at_leader(s, ROLE_AGENT, why);
 }
 
-// Its unit is active once it listens, and it saves the list of managers once the leader has accepted it.
+// A gateway's unit is active once it listens, and the gateway saves the list of managers once the leader has accepted
+// it.
 static int check_gateway(struct error *why)
 {
 	char saved[PATH_MAX];
@@ -177,32 +168,31 @@ static int check_role(const struct site *s, enum join_role role, struct error *w
 		return 0; // it only connects the machine, for the enrolment
 	if (role == JOIN_GATEWAY)
 		return check_gateway(why);
-	return role == JOIN_MANAGER ? check_manager(why) : role == JOIN_MUX ? check_mux(s, why) : check_agent(s, why);
+	if (role == JOIN_MANAGER)
+		return check_manager(why);
+	return role == JOIN_MUX ? check_mux(s, why) : check_agent(s, why);
 }
 
 static uint64_t count_restarts(const char *unit)
 {
 	uint64_t n = 0;
-	char *text = system_ask(WORDS("systemctl", "show", "--value", "--property=NRestarts", unit));
+	SCOPED_MEMORY char *text = system_ask(WORDS("systemctl", "show", "--value", "--property=NRestarts", unit));
 	char *rest = text;
 	if (text != nullptr)
 		(void)text_parse_u64(strsep(&rest, "\n"), 0, UINT32_MAX, &n);
-	memory_free(text);
 	return n;
 }
 
-static int explain(enum join_role role, const struct error *why, struct error *err)
+static int explain_timeout(enum join_role role, const struct error *why, struct error *err)
 {
 	const char *unit = site_roles[role].program;
 	if (pod_is_of_site())
 		return error_set(err, ERR_TIMEOUT, "%s. See the log of the container %s", why->text, site_roles[role].name);
-	char *line = system_ask(WORDS("journalctl", "--quiet", "--identifier", unit, "--since=-2min", "--priority=warning",
-	                              "--lines=1", "--output=cat"));
+	SCOPED_MEMORY char *line = system_ask(WORDS("journalctl", "--quiet", "--identifier", unit, "--since=-2min",
+	                                            "--priority=warning", "--lines=1", "--output=cat"));
 	const int n = line != nullptr ? (int)strcspn(line, "\n") : 0;
-	error_set(err, ERR_TIMEOUT, "%s. See `journalctl -u %s`%s%.*s", why->text, unit, n > 0 ? ", which says: " : "", n,
-	          n > 0 ? line : "");
-	memory_free(line);
-	return ERR_TIMEOUT;
+	return error_set(err, ERR_TIMEOUT, "%s. See `journalctl -u %s`%s%.*s", why->text, unit,
+	                 n > 0 ? ", which says: " : "", n, n > 0 ? line : "");
 }
 
 // A unit that has failed twice is not waited for any longer.
@@ -213,6 +203,6 @@ int services_wait(const struct site *s, enum join_role role, uint32_t limit_ms, 
 	const uint64_t n_before = count_restarts(site_roles[role].program);
 	while (check_role(s, role, &why) != 0)
 		if (count_restarts(site_roles[role].program) >= n_before + 2 || !polling_pause(&polling))
-			return explain(role, &why, err);
+			return explain_timeout(role, &why, err);
 	return 0;
 }

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/site.h"
 
+#include "common/base/scope.h"
 #include "common/io/json/json_reader.h"
 #include "common/model/typed_addr.h"
 #include "common/model/value_text.h"
@@ -165,8 +166,7 @@ int site_from_json(json_t *document, struct site *ret_site, struct error *err)
 		json_reader_fail(&r, "stage", "must be begun, member, leaving or left");
 	if (!text_is_name(s.name))
 		json_reader_fail(&r, "name", "must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	const int code = json_reader_finish(&r);
-	if (code == 0)
-		*ret_site = s;
-	return code;
+	TRY(json_reader_finish(&r));
+	*ret_site = s;
+	return 0;
 }

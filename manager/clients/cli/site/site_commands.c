@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/cli/routers/password_options.h"
 #include "manager/clients/cli/shell/command.h"
@@ -31,7 +32,7 @@ static enum status status_of(const struct error *err)
 
 static void print_bgp(const struct fabric *f, FILE *out)
 {
-	json_t *bgp = fabric_make_bgp_summary(f);
+	json_auto_t *bgp = fabric_make_bgp_summary(f);
 	const json_t *communities = json_object_get(bgp, "communities");
 	const json_t *peers = json_object_get(bgp, "peers");
 	if (f->uses_own_daemon)
@@ -46,7 +47,6 @@ static void print_bgp(const struct fabric *f, FILE *out)
 		        json_get_text(peer, json_given(peer, "address") != nullptr ? "address" : "interface"),
 		        (uint32_t)json_get_number(peer, "as"));
 	}
-	json_decref(bgp);
 }
 
 static void print_plan(const struct site_plan *p, const struct fabric *fabric, FILE *out)
@@ -229,7 +229,7 @@ static void test_sessions(FILE *progress, json_t *report)
 
 // ---- running ----
 
-static enum status confirm(const struct options *o, const struct site_request *r, const struct site_plan *p)
+static enum status confirm_plan(const struct options *o, const struct site_request *r, const struct site_plan *p)
 {
 	if (!site_plan_has_changes(p))
 		return STATUS_DONE;
@@ -284,13 +284,18 @@ static enum status carry_out(const struct options *o, struct site_run *run, cons
 	const bool has_changes = site_plan_has_changes(p);
 	if (!o->is_json)
 		print_plan(p, &run->request->fabric, stdout);
-	json_t *report = begin_report(p);
+	json_auto_t *report = begin_report(p);
 	json_object_set_new(report, "bgp", fabric_make_bgp_summary(&run->request->fabric));
-	enum status status = !is_dry ? confirm(o, run->request, p) : has_changes ? STATUS_CHANGES : STATUS_DONE;
+	enum status status = has_changes ? STATUS_CHANGES : STATUS_DONE;
 	const char *result = has_changes ? "planned" : "unchanged";
+	if (!is_dry)
+		status = confirm_plan(o, run->request, p);
 	if (!is_dry && status == STATUS_DONE) {
 		status = run_steps(run, p, o->is_json ? stderr : stdout, report);
-		result = status != STATUS_DONE ? "failed" : has_changes ? "done" : result;
+		if (status != STATUS_DONE)
+			result = "failed";
+		else if (has_changes)
+			result = "done";
 	}
 	json_object_set_new(report, "result", json_string(result));
 	if (run->backup_dir[0] != '\0')
@@ -301,12 +306,12 @@ static enum status carry_out(const struct options *o, struct site_run *run, cons
 		print_end(run, json_object_get(report, "next"));
 	if (!o->is_json && run->backup_dir[0] != '\0')
 		printf("The backup is in %s. It holds private keys.\n", run->backup_dir);
-	json_decref(report);
 	return status;
 }
 
-// A new machine with a dedicated NIC may have no other way to the managers. If an earlier attempt has started its
-// program, their answer would come through that, and prove nothing.
+// Previews the join at the managers, or else marks it as one through the uplink. A new machine with a dedicated NIC may
+// have no other way to the managers. If an earlier attempt has started the machine's program, their answer would come
+// through that program, and prove nothing.
 static int ask_managers(const struct site *site, const struct site_facts *facts, const struct invitation *i,
                         struct site_request *r, struct error *err)
 {
@@ -328,12 +333,13 @@ static int make_plan(const struct options *o, struct site_request *r, const stru
 {
 	struct site site;
 	const bool locks = geteuid() == 0 && !options_has(o, "--dry-run");
-	if ((locks && system_lock(err) != 0) || facts_gather(r, facts, err) != 0)
-		return err->code;
+	if (locks)
+		TRY(system_lock(err));
+	TRY(facts_gather(r, facts, err));
 	if (r->verb == SITE_JOIN) {
 		facts->is_other_cluster = membership_is_elsewhere(facts, i);
-		if (site_plan_identify(r, facts, &site, err) != 0 || ask_managers(&site, facts, i, r, err) != 0)
-			return err->code;
+		TRY(site_plan_identify(r, facts, &site, err));
+		TRY(ask_managers(&site, facts, i, r, err));
 	}
 	if (site_verb_sets_up(r->verb))
 		facts_gather_fabric(r, facts);
@@ -345,49 +351,47 @@ static enum status run_verb(const struct options *o, enum site_verb verb, const 
 	struct error err = {};
 	struct site_request request = { .verb = verb };
 	struct invitation invitation = {};
-	struct site_facts facts = {};
+	SCOPED(facts_fini) struct site_facts facts = {};
 	struct site_plan plan = {};
-	struct site_run run = { .request = &request,
+	const uint32_t default_wait_ms = verb == SITE_RESET ? DRAIN_MS : STEPS_SERVE_MS;
+	int code = request_read(o, &request, &err);
+	if (code == 0 && verb == SITE_JOIN)
+		code = request_read_invitation(o, manager, &request, &invitation, &err);
+	if (code == 0)
+		code = make_plan(o, &request, &invitation, &facts, &plan, &err);
+	if (code != 0) {
+		cli_complain("%s: %s", verbs[verb], err.text);
+		return err.code == ERR_INVALID ? STATUS_USAGE : status_of(&err);
+	}
+	struct site_run run = { .site = plan.site,
+		                    .request = &request,
 		                    .facts = &facts,
 		                    .invitation = verb == SITE_JOIN ? &invitation : nullptr,
-		                    .wait_ms = o->wait_ms != 0      ? o->wait_ms
-		                               : verb == SITE_RESET ? DRAIN_MS
-		                                                    : STEPS_SERVE_MS };
-	enum status status;
-	if (request_read(o, &request, &err) != 0 ||
-	    (verb == SITE_JOIN && request_read_invitation(o, manager, &request, &invitation, &err) != 0) ||
-	    make_plan(o, &request, &invitation, &facts, &plan, &err) != 0) {
-		cli_complain("%s: %s", verbs[verb], err.text);
-		status = err.code == ERR_INVALID ? STATUS_USAGE : status_of(&err);
-	} else {
-		run.site = plan.site;
-		status = carry_out(o, &run, &plan);
-	}
-	facts_fini(&facts);
-	return status;
+		                    .wait_ms = o->wait_ms != 0 ? o->wait_ms : default_wait_ms };
+	return carry_out(o, &run, &plan);
 }
 
-static enum status init(struct cli *cli, const char *operand)
+static enum status init_site(struct cli *cli, const char *operand)
 {
 	return run_verb(cli->options, SITE_INIT, nullptr);
 }
 
-static enum status join(struct cli *cli, const char *manager)
+static enum status join_site(struct cli *cli, const char *manager)
 {
 	return run_verb(cli->options, SITE_JOIN, manager);
 }
 
-static enum status reset(struct cli *cli, const char *operand)
+static enum status reset_machine(struct cli *cli, const char *operand)
 {
 	return run_verb(cli->options, SITE_RESET, nullptr);
 }
 
-static enum status upgrade(struct cli *cli, const char *operand)
+static enum status upgrade_machine(struct cli *cli, const char *operand)
 {
 	return run_verb(cli->options, SITE_UPGRADE, nullptr);
 }
 
-static enum status recover(struct cli *cli, const char *operand)
+static enum status recover_cluster(struct cli *cli, const char *operand)
 {
 	return run_verb(cli->options, SITE_RECOVER, nullptr);
 }
@@ -414,7 +418,7 @@ static enum status recover(struct cli *cli, const char *operand)
 const struct command site_commands[] = {
 	{ "init", nullptr, CHANGES, TOPIC_SERVERS,
 	  "make this machine a new site: certificate authority, manager, mux, agent and gateway",
-	  "init --pool 192.0.2.240/28", .run = init,
+	  "init --pool 192.0.2.240/28", .run = init_site,
 	  OPTIONS(OPTION_NAME_OF_INIT,
 	          OPTION("--interface", "NAME", VALUE_TEXT,
 	                 "by default the one in the pool's subnet, or that of the default route"),
@@ -433,7 +437,7 @@ const struct command site_commands[] = {
 	                 .words = "bgp|segment"),
 	          OPTION_XDP, OPTIONS_OF_BGP) },
 	{ "join", nullptr, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
-	  "join 192.0.2.11:7400 --token-file token.txt", .run = join, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
+	  "join 192.0.2.11:7400 --token-file token.txt", .run = join_site, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
 	  OPTIONS(OPTION_NAME_OF_INIT,
 	          OPTION("--interface", "NAME", VALUE_TEXT, "by default the one that leads to the manager"),
 	          OPTION_DRY_RUN, OPTION_PORT, OPTION_ADDRESS_OF_INIT, OPTION_NO_PROMPT,
@@ -458,13 +462,13 @@ const struct command site_commands[] = {
 	  "give this server a new manager, after its own was removed or has lost its data, or renew its certificates",
 	  "rejoin", .run = rejoin_server, OPTIONS(OPTION_NO_PROMPT, OPTION_SITE_AUTHORITY) },
 	{ "reset", nullptr, CHANGES, TOPIC_SERVERS, "take this machine out of its site, and undo `init` or `join`",
-	  "reset --yes", .run = reset, OPTIONS(OPTION_DRY_RUN, OPTION_YES) },
+	  "reset --yes", .run = reset_machine, OPTIONS(OPTION_DRY_RUN, OPTION_YES) },
 	{ "upgrade", nullptr, CHANGES, TOPIC_SERVERS,
-	  "restart this machine's programs one by one, after new packages are installed", "upgrade", .run = upgrade,
+	  "restart this machine's programs one by one, after new packages are installed", "upgrade", .run = upgrade_machine,
 	  OPTIONS(OPTION_DRY_RUN, OPTION_NO_PROMPT) },
 	{ "cluster", "recover", CHANGES, TOPIC_SITE,
 	  "go on with this machine's manager alone, after the majority of the managers is lost", "cluster recover",
-	  .run = recover, OPTIONS(OPTION_DRY_RUN, OPTION_NO_PROMPT) },
+	  .run = recover_cluster, OPTIONS(OPTION_DRY_RUN, OPTION_NO_PROMPT) },
 	{ 0 },
 };
 // clang-format on

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/io/os/scoped.h"
 #include "common/tls/certificate_text.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/shell/polling.h"
@@ -28,7 +29,7 @@
 
 enum { DAY_S = 86400, GRACE_DAYS = 366 }; // a machine may be off for so long, and still renew its certificates
 
-static int save(struct site_run *run, enum site_stage stage, struct error *err)
+static int save_record(struct site_run *run, enum site_stage stage, struct error *err)
 {
 	run->site.stage = stage;
 	return context_write_json(SITE_DIR, SITE_RECORD, site_json(&run->site), err);
@@ -36,22 +37,23 @@ static int save(struct site_run *run, enum site_stage stage, struct error *err)
 
 // ---- init and join ----
 
-// A sandbox hides only what exists when it starts, so the directories of roles that may come later are made now.
-static int claim(struct site_run *run, struct error *err)
+// Writes the site's record and makes its directories. A sandbox hides only the directories that exist when it starts,
+// so those of roles that may come later are made now.
+static int claim_machine(struct site_run *run, struct error *err)
 {
-	if (system_make_dir(SITE_DIR, 0755, err) != 0 || save(run, run->site.stage, err) != 0)
-		return err->code;
+	TRY(system_make_dir(SITE_DIR, 0755, err));
+	TRY(save_record(run, run->site.stage, err));
 	const bool knows_origin = site_certified_roles(run->facts) != 0 && run->facts->origin != ORIGIN_UNKNOWN;
-	if (!knows_origin && origin_write(run->site.interface, err) != 0)
-		return err->code;
+	if (!knows_origin)
+		TRY(origin_write(run->site.interface, err));
 	for (const char *const *dir = WORDS(SITE_AUTHORITY_DIR, SITE_ISSUER_DIR, SITE_OPERATOR_DIR, SITE_LOG_DIR);
 	     *dir != nullptr; dir++)
-		if (system_make_dir(*dir, 0700, err) != 0)
-			return err->code;
-	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
-		if (system_make_dir(site_roles[role].tls_dir, 0700, err) != 0 ||
-		    ((role == JOIN_MANAGER || role == JOIN_MUX) && system_make_dir(site_roles[role].state_dir, 0700, err) != 0))
-			return err->code;
+		TRY(system_make_dir(*dir, 0700, err));
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES) {
+		TRY(system_make_dir(site_roles[role].tls_dir, 0700, err));
+		if (role == JOIN_MANAGER || role == JOIN_MUX)
+			TRY(system_make_dir(site_roles[role].state_dir, 0700, err));
+	}
 	return 0;
 }
 
@@ -66,7 +68,7 @@ static uint64_t choose_manager_id(const struct site_run *run)
 	return run->request->backup.last_manager + 1;
 }
 
-static int issue(const struct site_run *run, enum join_role role, struct error *err)
+static int issue_certificate(const struct site_run *run, enum join_role role, struct error *err)
 {
 	struct identity who = { .role = site_roles[role].identity };
 	const struct join_machine machine = site_machine(&run->site);
@@ -74,10 +76,8 @@ static int issue(const struct site_run *run, enum join_role role, struct error *
 	text_copy(who.name, sizeof who.name, run->site.name);
 	if (role == JOIN_MANAGER)
 		text_format(who.name, sizeof who.name, "%llu", (unsigned long long)choose_manager_id(run));
-	if (keys_issue_into(site_roles[role].tls_dir, &who,
-	                    role == JOIN_GATEWAY ? join_gateway_names(&machine, names) : nullptr, KEYS_PROGRAM_DAYS,
-	                    err) != 0)
-		return err->code;
+	TRY(keys_issue_into(site_roles[role].tls_dir, &who,
+	                    role == JOIN_GATEWAY ? join_gateway_names(&machine, names) : nullptr, KEYS_PROGRAM_DAYS, err));
 	if (!run->facts->roles[role].is_started)
 		return 0;
 	// A manager that has let its certificate expire may be ignoring a jump of the clock, which a restart ends.
@@ -86,7 +86,8 @@ static int issue(const struct site_run *run, enum join_role role, struct error *
 	return services_reload(role, err);
 }
 
-// The machine's context, or else one that names its own manager.
+// Returns the machine's context. Without one, it makes a context that names the invitation's manager, or else this
+// machine's own.
 static struct context find_context(const struct site_run *run)
 {
 	struct context c;
@@ -124,8 +125,8 @@ static int write_rotation(struct error *err)
 	static const char rule[] =
 		SITE_AUDIT_FILE " {\n  su ananta-manager ananta-manager\n  weekly\n  maxsize 64M\n  rotate 13\n"
 						"  compress\n  delaycompress\n  missingok\n  nocreate\n}\n";
-	const int code = system_make_dir(SITE_ROTATION_DIR, 0755, err);
-	return code != 0 ? code : credentials_write_text(SITE_ROTATION_DIR, basename(SITE_ROTATION_FILE), rule, false, err);
+	TRY(system_make_dir(SITE_ROTATION_DIR, 0755, err));
+	return credentials_write_text(SITE_ROTATION_DIR, basename(SITE_ROTATION_FILE), rule, false, err);
 }
 
 static int make_operator(const struct site_run *run, struct error *err)
@@ -134,17 +135,16 @@ static int make_operator(const struct site_run *run, struct error *err)
 	struct context c = find_context(run);
 	(void)server_root_identities(run->site.name, roots);
 	text_copy(c.tls, sizeof c.tls, SITE_OPERATOR_DIR);
-	if (system_make_dir(c.tls, 0700, err) != 0 ||
-	    keys_issue_into(c.tls, &roots[0], nullptr, KEYS_LASTING_DAYS, err) != 0)
-		return err->code;
+	TRY(system_make_dir(c.tls, 0700, err));
+	TRY(keys_issue_into(c.tls, &roots[0], nullptr, KEYS_LASTING_DAYS, err));
 	return context_write(&c, err);
 }
 
 // All units are enabled at once, because each call reloads systemd.
-static int start(struct site_run *run, enum join_role role, struct error *err)
+static int start_role(struct site_run *run, enum join_role role, struct error *err)
 {
-	if (!run->are_units_enabled && services_enable(run->site.roles, err) != 0)
-		return err->code;
+	if (!run->are_units_enabled)
+		TRY(services_enable(run->site.roles, err));
 	run->are_units_enabled = true;
 	return services_start(role, err);
 }
@@ -155,7 +155,7 @@ static int stop_role(struct site_run *run, enum join_role role, struct error *er
 	return services_stop(role, err);
 }
 
-// All other protections are on in any new cluster.
+// Applies the settings of a new site. The protections that it does not name are on in any new cluster.
 static int make_settings(struct site_run *run, struct error *err)
 {
 	json_t *list = json_pack("[s]", "walls.link_local=closed");
@@ -165,41 +165,33 @@ static int make_settings(struct site_run *run, struct error *err)
 		json_array_append_new(list, json_string("vips.announce=segment"));
 		json_array_append_new(list, json_string("networks.snat_to_open=true"));
 	}
-	const int code = site_cluster_call("settings.set", json_pack("{s:o}", "assignments", list), err);
-	return code != 0 ? code : save(run, SITE_MEMBER, err);
-}
-
-static int restore(struct site_run *run, struct error *err)
-{
-	const int code = restore_site(&run->site, run->request, &run->warning, err);
-	return code != 0 ? code : save(run, SITE_MEMBER, err);
+	TRY(site_cluster_call("settings.set", json_pack("{s:o}", "assignments", list), err));
+	return save_record(run, SITE_MEMBER, err);
 }
 
 static int make_pool(struct site_run *run, struct error *err)
 {
-	json_t *args = json_pack("{s:s, s:{s:[s]}}", "name", POOL_DEFAULT, "document", "addresses", run->request->pool);
+	json_auto_t *args =
+		json_pack("{s:s, s:{s:[s]}}", "name", POOL_DEFAULT, "document", "addresses", run->request->pool);
 	int code = site_cluster_call("pool.set", json_copy(args), err); // an existing pool keeps its other fields
 	if (code == ERR_NOT_FOUND) {
 		json_object_set_new(args, "if_version", json_integer(0));
 		code = site_cluster_call("pool.put", json_copy(args), err);
 	}
-	json_decref(args);
 	if (code != 0)
 		return code;
 	text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
-	return save(run, run->site.stage, err);
+	return save_record(run, run->site.stage, err);
 }
 
 static int list_gateway(struct site_run *run, struct error *err)
 {
 	struct http_gateway g = {};
 	text_copy(g.name, sizeof g.name, run->site.name);
-	if (gateway_url_parse(SITE_GATEWAY_URL_TEXT(&run->site), g.url, err) != 0)
-		return err->code;
-	if (site_cluster_send(&(struct change){ .key = object_key_of(OBJECT_GATEWAY, &g), .gateway = &g }, err) != 0)
-		return err->code;
+	TRY(gateway_url_parse(SITE_GATEWAY_URL_TEXT(&run->site), g.url, err));
+	TRY(site_cluster_send(&(struct change){ .key = object_key_of(OBJECT_GATEWAY, &g), .gateway = &g }, err));
 	run->site.is_gateway_listed = true;
-	return save(run, run->site.stage, err);
+	return save_record(run, run->site.stage, err);
 }
 
 // ---- reset ----
@@ -210,8 +202,7 @@ static int make_backup_dir(struct site_run *run, struct error *err)
 	if (run->backup_dir[0] != '\0')
 		return 0;
 	text_format(dir, sizeof dir, SITE_BACKUPS_DIR "/ananta-%s-XXXXXX", CERTIFICATE_DAY_TEXT((uint64_t)time(nullptr)));
-	if (system_make_dir(SITE_BACKUPS_DIR, 0755, err) != 0)
-		return err->code;
+	TRY(system_make_dir(SITE_BACKUPS_DIR, 0755, err));
 	if (mkdtemp(dir) == nullptr)
 		return error_set(err, ERR_IO, SITE_BACKUPS_DIR ": %s", strerror(errno));
 	memcpy(run->backup_dir, dir, sizeof dir);
@@ -222,36 +213,32 @@ static int make_backup_dir(struct site_run *run, struct error *err)
 static int back_up(struct site_run *run, struct error *err)
 {
 	char file[PATH_MAX];
-	struct cli cli = {};
-	if (make_backup_dir(run, err) != 0)
-		return err->code;
+	SCOPED(cli_fini) struct cli cli = {};
+	TRY(make_backup_dir(run, err));
 	text_format(file, sizeof file, "%s/cluster.ananta", run->backup_dir);
 	if (site_cluster_connect_operator(&cli, &run->warning) != 0 || backup_save(&cli, file, &run->warning) != 0)
 		error_prefix(&run->warning, "the backup will hold only the manager's files: ");
-	cli_fini(&cli);
 	return 0;
 }
 
 // The cp of coreutils 9.1 looks for the parents of an absolute path in its working directory.
 static int copy_with_parents(const char *path, const char *dir, struct error *err)
 {
-	const int here = open(".", O_PATH | O_CLOEXEC);
+	SCOPED_FD const int here = open(".", O_PATH | O_CLOEXEC);
 	CHECK(chdir("/") == 0);
 	const int code = system_run(WORDS("cp", "--archive", "--parents", "--sparse=always", path, dir), err);
-	if (here >= 0) { // later steps may read files whose paths are relative
+	if (here >= 0) // later steps may read files whose paths are relative
 		CHECK(fchdir(here) == 0);
-		(void)close(here);
-	}
 	return code;
 }
 
-static int keep(struct site_run *run, const char *const *paths, struct error *err)
+static int copy_to_backup(struct site_run *run, const char *const *paths, struct error *err)
 {
-	int code = make_backup_dir(run, err);
-	for (; code == 0 && *paths != nullptr; paths++)
+	TRY(make_backup_dir(run, err));
+	for (; *paths != nullptr; paths++)
 		if (system_is_used(*paths))
-			code = copy_with_parents(*paths, run->backup_dir, err);
-	return code != 0 ? code : system_run(WORDS("sync", "--file-system", run->backup_dir), err);
+			TRY(copy_with_parents(*paths, run->backup_dir, err));
+	return system_run(WORDS("sync", "--file-system", run->backup_dir), err);
 }
 
 // The copy's record does not say that the machine is leaving, so `init` or `join` can start from it.
@@ -260,24 +247,22 @@ static int keep_data(struct site_run *run, struct error *err)
 	char dir[PATH_MAX];
 	struct site kept = run->site;
 	kept.stage = run->facts->site.stage == SITE_BEGUN ? SITE_BEGUN : SITE_MEMBER;
-	if (keep(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_LOG_DIR), err) != 0)
-		return err->code;
+	TRY(copy_to_backup(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_LOG_DIR), err));
 	text_format(dir, sizeof dir, "%s" SITE_DIR, run->backup_dir);
 	return context_write_json(dir, SITE_RECORD, site_json(&kept), err);
 }
 
 static int remove_files(struct site_run *run, struct error *err)
 {
-	if (save(run, SITE_LEFT, err) != 0 || system_remove_all(site_common_paths, err) != 0 ||
-	    system_remove(SITE_DIR "/" SITE_ORIGIN, err) != 0)
-		return err->code;
+	TRY(save_record(run, SITE_LEFT, err));
+	TRY(system_remove_all(site_common_paths, err));
+	TRY(system_remove(SITE_DIR "/" SITE_ORIGIN, err));
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES) {
 		const struct site_role_info *info = &site_roles[role];
-		if (join_roles_have(run->site.roles, role) &&
-		    system_remove_all(
+		if (join_roles_have(run->site.roles, role))
+			TRY(system_remove_all(
 				WORDS(info->config, info->tls_dir, info->state_dir, role == JOIN_AGENT ? SITE_AGENT_DIR : nullptr),
-				err) != 0)
-			return err->code;
+				err));
 		if (run->facts->is_pod) // as in system_remove
 			continue;
 		(void)rmdir(info->tls_dir);
@@ -285,8 +270,8 @@ static int remove_files(struct site_run *run, struct error *err)
 			(void)rmdir(info->state_dir);
 	}
 	(void)rmdir("/var/lib/ananta");
-	if (!run->facts->is_pod && system_run(WORDS("systemctl", "daemon-reload"), err) != 0)
-		return err->code;
+	if (!run->facts->is_pod)
+		TRY(system_run(WORDS("systemctl", "daemon-reload"), err));
 	run->site.stage = SITE_ABSENT;
 	return system_remove(SITE_DIR "/" SITE_RECORD, err);
 }
@@ -297,11 +282,10 @@ static int discard_manager(struct site_run *run, struct error *err)
 	const struct site_role_info *info = &site_roles[JOIN_MANAGER];
 	if (run->facts->is_pod) // it has exited, and stays away until its configuration changes
 		return system_remove_all(WORDS(info->state_dir, info->config), err);
-	if (services_stop(JOIN_MANAGER, err) != 0 || keep(run, WORDS(info->state_dir), err) != 0)
-		return err->code;
+	TRY(services_stop(JOIN_MANAGER, err));
+	TRY(copy_to_backup(run, WORDS(info->state_dir), err));
 	// The directory itself stays, since the sandboxes of the running programs hide it.
-	if (system_run(WORDS("find", info->state_dir, "-mindepth", "1", "-delete"), err) != 0)
-		return err->code;
+	TRY(system_run(WORDS("find", info->state_dir, "-mindepth", "1", "-delete"), err));
 	return system_remove(info->config, err);
 }
 
@@ -310,8 +294,8 @@ static int clean_up(enum join_role role, struct error *err)
 	return system_run(WORDS(site_roles[role].program, "--config", site_roles[role].config, "--clean-up"), err);
 }
 
-// The routers need a moment to pass the node's address on. The machine's own routes get their turn too, since the
-// managers may only have been away.
+// Waits until the managers answer, since the routers need a moment to pass the node's address on. It alternates between
+// the uplink and the machine's own routes, since the managers may only have been away.
 static int await_managers(const struct site_run *run, struct error *err)
 {
 	enum { ROUTES_MS = 15000 };
@@ -333,16 +317,15 @@ static int await_managers(const struct site_run *run, struct error *err)
 // The address of a node that was not admitted may be another node's, so it must not stay in the fabric.
 static int disconnect_uplink(const struct site *s, enum join_role role, struct error *err)
 {
-	int code = services_stop(role, err);
-	if (code == 0)
-		code = clean_up(role, err);
-	if (code == 0)
-		code = pci_uplink_give_back(s, role, err);
-	return code != 0 ? code : bird_unit_give_back(role, err);
+	TRY(services_stop(role, err));
+	TRY(clean_up(role, err));
+	TRY(pci_uplink_give_back(s, role, err));
+	return bird_unit_give_back(role, err);
 }
 
-// A first `join` that has certainly failed leaves nothing behind. After any other, the keys must stay for the next attempt.
-static int enrol(struct site_run *run, unsigned roles, struct error *err)
+// Gets certificates for the pending roles. A first `join` that has certainly failed leaves nothing behind. After any
+// other failure, the keys must stay for the next attempt.
+static int enrol_roles(struct site_run *run, unsigned roles, struct error *err)
 {
 	const bool uses_uplink = run->request->joins_through_uplink;
 	int code = uses_uplink ? await_managers(run, err) : 0;
@@ -350,8 +333,7 @@ static int enrol(struct site_run *run, unsigned roles, struct error *err)
 		code = membership_enrol(&run->site, run->facts, run->invitation, err);
 	if (code == 0) {
 		run->site.pending = 0;
-		if (save(run, SITE_MEMBER, err) != 0)
-			return err->code;
+		TRY(save_record(run, SITE_MEMBER, err));
 		membership_forget_requests(roles);
 		return 0;
 	}
@@ -362,7 +344,7 @@ static int enrol(struct site_run *run, unsigned roles, struct error *err)
 	return code;
 }
 
-static void drain(struct site_run *run, enum join_role role)
+static void drain_role(struct site_run *run, enum join_role role)
 {
 	if (role == JOIN_MUX)
 		membership_drain_mux(&run->warning);
@@ -385,25 +367,21 @@ static int leave_role(struct site_run *run, enum join_role role, struct error *e
 
 static int unlist_resolver(struct error *err)
 {
-	struct cli cli = {};
-	struct resolver_addresses own = {};
-	int code = site_cluster_connect_operator(&cli, err);
-	if (code == 0)
-		code = client_query(cli.client, query_all(OBJECT_CLUSTER, 0), &cli.state, err);
-	if (code == 0)
-		own = resolver_setting_find_own(&cli.state.settings);
-	cli_fini(&cli);
-	return own.n > 0 ? site_cluster_call("settings.set", resolver_setting_make_args(&own, '-', false), err) : code;
+	SCOPED(cli_fini) struct cli cli = {};
+	TRY(site_cluster_connect_operator(&cli, err));
+	TRY(client_query(cli.client, query_all(OBJECT_CLUSTER, 0), &cli.state, err));
+	const struct resolver_addresses own = resolver_setting_find_own(&cli.state.settings);
+	cli_fini(&cli); // site_cluster_call makes its own connection
+	return own.n > 0 ? site_cluster_call("settings.set", resolver_setting_make_args(&own, '-', false), err) : 0;
 }
 
 // The resolver goes before the first role, while the managers still accept this machine.
-static int leave(struct site_run *run, enum join_role role, struct error *err)
+static int leave_site(struct site_run *run, enum join_role role, struct error *err)
 {
 	struct error refusal = {};
 	if (system_is_used(RESOLVER_UNIT_FILE) && unlist_resolver(&refusal) != 0)
 		error_prefix(&refusal, "run `anantactl resolver disable --address ADDRESS` on a manager: ");
-	if (resolver_unit_remove(err) != 0)
-		return err->code;
+	TRY(resolver_unit_remove(err));
 	const int code = leave_role(run, role, err);
 	if (run->warning.code == 0)
 		run->warning = refusal;
@@ -412,16 +390,16 @@ static int leave(struct site_run *run, enum join_role role, struct error *err)
 
 // ---- cluster recover ----
 
-// The restart is one job of systemd, so the manager runs again even if this command is killed. The note must not
-// outlast a failure, or some later start would take the others for lost.
+// Restarts the manager with a note that tells it to go on alone. The restart is one job of systemd, so the manager runs
+// again even if this command is killed. The note must not outlast a failure, or some later start would take the other
+// managers for lost.
 static int go_alone(const struct site_run *run, struct error *err)
 {
 	char note[PATH_MAX];
 	struct manager_config config;
 	struct polling polling = polling_begin(50, 250, run->wait_ms);
 	const struct site_role_info *info = &site_roles[JOIN_MANAGER];
-	if (manager_config_read_file(info->config, &config, err) != 0)
-		return err->code;
+	TRY(manager_config_read_file(info->config, &config, err));
 	text_format(note, sizeof note, "%s/" MANAGER_ALONE_NOTE, config.data_dir);
 	int code = credentials_write_text(config.data_dir, MANAGER_ALONE_NOTE, "\n", false, err);
 	if (code == 0)
@@ -438,39 +416,40 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 {
 	const enum join_role role = step->roles != 0 ? (enum join_role)__builtin_ctz(step->roles) : JOIN_MANAGER;
 	run->warning = (struct error){};
-	if (run->request->verb == SITE_RESET && step->kind != STEP_BACKUP && run->site.stage < SITE_LEAVING &&
-	    save(run, SITE_LEAVING, err) != 0)
-		return err->code;
+	if (run->request->verb == SITE_RESET && step->kind != STEP_BACKUP && run->site.stage < SITE_LEAVING)
+		TRY(save_record(run, SITE_LEAVING, err));
 	switch (step->kind) {
-	case STEP_CLAIM: return claim(run, err);
+	case STEP_CLAIM: return claim_machine(run, err);
 	case STEP_ORIGIN: return origin_write(run->site.interface, err);
 	case STEP_DISCARD: return discard_manager(run, err);
 	case STEP_AUTHORITY: return keys_create_authority(run->facts->kept_authority, err);
 	case STEP_ISSUER: return keys_create_issuer(run->facts->kept_authority, err);
 	case STEP_RENEW_AUTHORITY: return keys_renew_authority(run->request->authority, &run->warning, err);
-	case STEP_CERTIFICATE: return issue(run, role, err);
-	case STEP_ENROL: return enrol(run, step->roles, err);
+	case STEP_CERTIFICATE: return issue_certificate(run, role, err);
+	case STEP_ENROL: return enrol_roles(run, step->roles, err);
 	case STEP_CONFIG: return write_config(run, role, err);
 	case STEP_TAKE_NICS: return pci_uplink_take(&run->site, role, err);
 	case STEP_BORROW_BIRD: return bird_unit_borrow(role, err);
 	case STEP_ROTATION: return write_rotation(err);
 	case STEP_CONTEXT: return make_operator(run, err);
-	case STEP_START: return start(run, role, err);
+	case STEP_START: return start_role(run, role, err);
 	case STEP_WAIT: return services_wait(&run->site, role, run->wait_ms, err);
 	case STEP_SETTINGS: return make_settings(run, err);
-	case STEP_RESTORE: return restore(run, err);
+	case STEP_RESTORE:
+		TRY(restore_site(&run->site, run->request, &run->warning, err));
+		return save_record(run, SITE_MEMBER, err);
 	case STEP_POOL: return make_pool(run, err);
 	case STEP_LIST_GATEWAY: return list_gateway(run, err);
 	case STEP_BACKUP: return back_up(run, err);
-	case STEP_DRAIN: drain(run, role); return 0;
+	case STEP_DRAIN: drain_role(run, role); return 0;
 	case STEP_STOP: return stop_role(run, role, err);
 	case STEP_CLEAN_UP: return clean_up(role, err);
 	case STEP_GIVE_BACK_BIRD: return bird_unit_give_back(role, err);
 	case STEP_GIVE_BACK_NICS: return pci_uplink_give_back(&run->site, role, err);
-	case STEP_LEAVE: return leave(run, role, err);
+	case STEP_LEAVE: return leave_site(run, role, err);
 	case STEP_KEEP_DATA: return keep_data(run, err);
-	case STEP_KEEP_AUTHORITY: return keep(run, WORDS(SITE_AUTHORITY_DIR), err);
-	case STEP_REMOVE: return resolver_unit_remove(err) != 0 ? err->code : remove_files(run, err);
+	case STEP_KEEP_AUTHORITY: return copy_to_backup(run, WORDS(SITE_AUTHORITY_DIR), err);
+	case STEP_REMOVE: TRY(resolver_unit_remove(err)); return remove_files(run, err);
 	case STEP_GO_ALONE: return go_alone(run, err);
 	case STEP_RESTART: return system_run(WORDS("systemctl", "restart", site_roles[role].program), err);
 	}

@@ -14,6 +14,7 @@
 #include "common/base/text.h"
 #include "common/io/os/child.h"
 #include "common/io/os/pod.h"
+#include "common/io/os/scoped.h"
 #include "common/tls/credentials.h"
 
 #define DROP_IN_DIR "/etc/systemd/system/%s.service.d"
@@ -46,10 +47,8 @@ char *system_ask(const char *const *argv)
 
 bool system_says(const char *const *argv, const char *text)
 {
-	char *said = system_ask(argv);
-	const bool is_said = said != nullptr && strstr(said, text) != nullptr;
-	memory_free(said);
-	return is_said;
+	SCOPED_MEMORY char *said = system_ask(argv);
+	return said != nullptr && strstr(said, text) != nullptr;
 }
 
 int system_make_dir(const char *path, mode_t mode, struct error *err)
@@ -66,34 +65,35 @@ int system_make_dir(const char *path, mode_t mode, struct error *err)
 
 bool system_is_used(const char *path)
 {
-	bool is_used = false;
-	DIR *dir = opendir(path);
+	SCOPED_PTR(closedir) DIR *dir = opendir(path);
 	if (dir == nullptr)
 		return errno != ENOENT;
-	for (const struct dirent *e; !is_used && (e = readdir(dir)) != nullptr;)
-		is_used = strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "lost+found") != 0;
-	closedir(dir);
-	return is_used;
+	for (const struct dirent *e; (e = readdir(dir)) != nullptr;)
+		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "lost+found") != 0)
+			return true;
+	return false;
 }
 
 static int remove_at(int parent, const char *name, bool keeps_directory);
 
-// Takes the descriptor. Returns 0 or an errno, as does remove_at.
+// Removes a directory's entries, and closes the descriptor. Returns 0 or an errno, as does remove_at.
 static int empty_directory(int fd)
 {
-	DIR *dir = fdopendir(fd);
-	int cause = dir != nullptr ? 0 : errno;
-	for (const struct dirent *e; dir != nullptr && cause == 0 && (e = readdir(dir)) != nullptr;)
+	SCOPED_PTR(closedir) DIR *dir = fdopendir(fd);
+	int cause = 0;
+	if (dir == nullptr) {
+		cause = errno;
+		close(fd);
+		return cause;
+	}
+	for (const struct dirent *e; cause == 0 && (e = readdir(dir)) != nullptr;)
 		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
 			cause = remove_at(fd, e->d_name, false);
-	if (dir != nullptr)
-		closedir(dir);
-	else
-		close(fd);
 	return cause;
 }
 
-// It goes by descriptors, because the owner of a directory can replace it with a link at any time.
+// Removes a file or a tree. It uses descriptors, not paths, because the owner of a directory can replace it with a link
+// at any time.
 static int remove_at(int parent, const char *name, bool keeps_directory)
 {
 	const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -105,7 +105,7 @@ static int remove_at(int parent, const char *name, bool keeps_directory)
 	return errno == EBUSY && parent == AT_FDCWD ? 0 : errno;
 }
 
-// In a pod, other containers hide such a directory behind a mount, which its removal would end.
+// In a pod, a directory is only emptied: other containers hide it behind a mount, which its removal would end.
 int system_remove(const char *path, struct error *err)
 {
 	const int cause = remove_at(AT_FDCWD, path, pod_is_of_site());
@@ -115,8 +115,7 @@ int system_remove(const char *path, struct error *err)
 int system_remove_all(const char *const *paths, struct error *err)
 {
 	for (; *paths != nullptr; paths++)
-		if (system_remove(*paths, err) != 0)
-			return err->code;
+		TRY(system_remove(*paths, err));
 	return 0;
 }
 
@@ -131,8 +130,8 @@ int system_write_drop_in(const char *unit, const char *file, const char *text, s
 {
 	char dir[PATH_MAX];
 	text_format(dir, sizeof dir, DROP_IN_DIR, unit);
-	const int code = system_make_dir(dir, 0755, err);
-	return code != 0 ? code : credentials_write_text(dir, file, text, false, err);
+	TRY(system_make_dir(dir, 0755, err));
+	return credentials_write_text(dir, file, text, false, err);
 }
 
 int system_remove_drop_in(const char *unit, const char *file, struct error *err)

@@ -1,10 +1,11 @@
-// anantactl status: does the cluster do its job, and if not, what is wrong?
+// anantactl status: shows whether the cluster does its job, and lists its faults.
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/io/os/clock.h"
+#include "common/io/os/scoped.h"
 #include "manager/clients/cli/shell/call.h"
 #include "manager/clients/cli/status/status_view.h"
 
@@ -17,7 +18,8 @@ static void on_interrupt(int signal_number)
 	is_interrupted = 1;
 }
 
-// Over what was there before, so that nothing flickers: the terminal's first line, the rest of each line, and what is below (ECMA-48).
+// Prints over the previous text, so that nothing flickers. The ECMA-48 codes move to the terminal's first line, erase
+// the rest of each line, and erase everything below the text.
 static void print_in_place(const char *text)
 {
 	fputs("\033[H", stdout);
@@ -28,14 +30,13 @@ static void print_in_place(const char *text)
 
 static void print_text(const json_t *result, bool is_in_place)
 {
-	char *text = nullptr;
+	SCOPED_PTR(free) char *text = nullptr;
 	size_t n;
 	FILE *page = is_in_place ? open_memstream(&text, &n) : nullptr;
 	status_view_print(result, status_view_has_colours(), page != nullptr ? page : stdout);
 	if (page == nullptr || fclose(page) != 0)
 		return;
 	print_in_place(text);
-	free(text); // the C library's
 }
 
 static void print_json(json_t *document, bool is_line)
@@ -48,9 +49,9 @@ static void print_json(json_t *document, bool is_line)
 
 static enum status show_once(struct cli *cli, bool is_watched, bool is_first)
 {
-	json_t *result;
+	json_auto_t *result = nullptr;
 	const bool is_in_place = is_watched && isatty(STDOUT_FILENO);
-	enum status status = cli_call(cli, "status.show", json_copy(cli->args), &result);
+	const enum status status = cli_call(cli, "status.show", json_copy(cli->args), &result);
 	if (status != STATUS_DONE)
 		return status;
 	if (is_in_place && is_first && !cli->options->is_json)
@@ -62,15 +63,13 @@ static enum status show_once(struct cli *cli, bool is_watched, bool is_first)
 	else
 		print_text(result, is_in_place);
 	if (json_is_null(json_object_get(result, "vips")))
-		status = STATUS_UNREACHABLE;
-	else if (!json_get_flag(result, "well"))
-		status = STATUS_WRONG;
-	json_decref(result);
-	return status;
+		return STATUS_UNREACHABLE;
+	return json_get_flag(result, "well") ? STATUS_DONE : STATUS_WRONG;
 }
 
-// Until a signal ends it, or nobody reads any more; the exit code is that of the last look. A second Ctrl-C does not wait for an answer.
-static enum status watch(struct cli *cli)
+// Refreshes the status until a signal comes or nobody reads the output any more. Returns the exit code of the last
+// refresh. A second Ctrl-C ends the program without waiting for an answer.
+static enum status watch_status(struct cli *cli)
 {
 	const struct sigaction action = { .sa_handler = on_interrupt, .sa_flags = (int)SA_RESETHAND };
 	enum status status = STATUS_DONE;
@@ -87,7 +86,7 @@ static enum status watch(struct cli *cli)
 
 static enum status show_status(struct cli *cli, const char *operand)
 {
-	return options_has(cli->options, "--watch") ? watch(cli) : show_once(cli, false, true);
+	return options_has(cli->options, "--watch") ? watch_status(cli) : show_once(cli, false, true);
 }
 
 // clang-format off

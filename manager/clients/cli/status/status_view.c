@@ -56,7 +56,8 @@ static void print_effects(const json_t *effects, FILE *out)
 		fprintf(out, "      and %zu more effects; `-o json` has all\n", n - FINDINGS_SHOWN_PER_KIND);
 }
 
-// Returns the findings that no other one explains. `effects` gets lists of the others, by the object of their cause.
+// Returns the findings that no other finding explains. Adds the others to `effects`, in one list for each object that
+// causes them.
 static json_t *sort_out_effects(const json_t *findings, json_t *effects)
 {
 	json_t *causes = json_array();
@@ -112,7 +113,7 @@ void status_view_print_notes(const json_t *notes, const char *before, FILE *out)
 		fprintf(out, "%s%s\n", before, member_names_in_field(json_array_get(notes, i), "text"));
 }
 
-// "2 announcing, 1 down"
+// Prints a line of counts, such as "2 announcing, 1 down".
 static void print_tally(const char *title, json_t *tally, const char *separator, FILE *out)
 {
 	uint32_t n = 0;
@@ -252,8 +253,8 @@ static void print_vips(const json_t *vips, FILE *out)
 
 void status_view_print(const json_t *status, bool has_colours, FILE *out)
 {
-	json_t *effects = json_object();
-	json_t *findings = sort_out_effects(json_object_get(status, "findings"), effects);
+	json_auto_t *effects = json_object();
+	json_auto_t *findings = sort_out_effects(json_object_get(status, "findings"), effects);
 	const json_t *notes = json_object_get(status, "notes");
 	const json_t *managers = json_object_get(status, "managers");
 	const json_t *vips = json_object_get(status, "vips");
@@ -261,8 +262,6 @@ void status_view_print(const json_t *status, bool has_colours, FILE *out)
 	print_verdict((uint32_t)json_array_size(findings), count_of(vips, "away"),
 	              has_note(notes, CLUSTER_NOTE_MANAGER_LOST), has_colours, out);
 	print_findings(findings, effects, has_colours, out);
-	json_decref(findings);
-	json_decref(effects);
 	status_view_print_notes(notes, "note  ", out);
 	fprintf(out, "\nmanagers      %u of %u answer, ", count_of(managers, "answering"), count_of(managers, "members"));
 	if (json_get_number(managers, "leader") != 0)

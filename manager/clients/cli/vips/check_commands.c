@@ -1,6 +1,7 @@
-// anantactl vip check: all that can be known of documents without a cluster.
+// anantactl vip check: checks documents as far as that is possible without a cluster.
 #include <time.h>
 
+#include "common/base/scope.h"
 #include "common/model/schema.h"
 #include "common/base/prose.h"
 #include "manager/clients/cli/vips/changes/apply_commands.h"
@@ -25,27 +26,25 @@ static void leave_out_pools_and_networks(struct change_list *changes)
 	changes->n = n;
 }
 
-// The managers' own rules, on a cluster that has nothing else. Groups may name others that only the real one has.
+// Applies the managers' own rules to the documents, on an empty cluster. Groups are left out, because they may name
+// other groups that only the real cluster has.
 static int check_together(struct config_set *set, struct error *err)
 {
 	struct store empty;
 	struct store after;
-	struct config_diff diff = {};
+	SCOPED(config_diff_fini) struct config_diff diff = {};
 	store_init(&empty);
 	empty.schema = SCHEMA_KNOWN;
 	store_fini(&set->groups);
 	store_init(&set->groups);
-	int code = config_set_check_networks(set, nullptr, err);
-	if (code == 0)
-		code = config_diff_make(&empty, set, &(struct config_scope){}, &diff, err);
+	TRY(config_set_check_networks(set, nullptr, err));
+	TRY(config_diff_make(&empty, set, &(struct config_scope){}, &diff, err));
 	leave_out_pools_and_networks(&diff.changes);
-	if (code == 0 && diff.changes.n > 0) {
-		code = plan_apply(&empty, &diff.changes, (uint64_t)time(nullptr) * 1000, &after, err);
-		if (code == 0)
-			store_fini(&after);
-	}
-	config_diff_fini(&diff);
-	return code;
+	if (diff.changes.n == 0)
+		return 0;
+	TRY(plan_apply(&empty, &diff.changes, (uint64_t)time(nullptr) * 1000, &after, err));
+	store_fini(&after);
+	return 0;
 }
 
 static void note_fault(const struct error *err, void *faults)
@@ -58,7 +57,7 @@ enum status check_documents(struct cli *cli, const char *operand)
 	const struct options *o = cli->options;
 	const char *paths[OPERANDS_MAX + FILES_MAX];
 	uint32_t n = 0;
-	struct config_set set = {};
+	SCOPED(config_set_fini) struct config_set set = {};
 	struct error err = {};
 	for (int i = 2; i < o->n_operands; i++)
 		paths[n++] = o->operands[i];
@@ -68,7 +67,7 @@ enum status check_documents(struct cli *cli, const char *operand)
 		cli_complain("vip check: FILE is missing");
 		return STATUS_USAGE;
 	}
-	json_t *faults = json_array();
+	json_auto_t *faults = json_array();
 	config_files_check(paths, n, &set, note_fault, faults);
 	const uint32_t n_groups = set.groups.groups.n;
 	if (json_array_size(faults) == 0 && check_together(&set, &err) != 0)
@@ -95,7 +94,5 @@ enum status check_documents(struct cli *cli, const char *operand)
 		printf("no fault in %u file%s: %u VIP%s, %u group%s%s%s\n", set.n_files, set.n_files == 1 ? "" : "s",
 		       set.n_vips, set.n_vips == 1 ? "" : "s", n_groups, n_groups == 1 ? "" : "s", networks,
 		       set.has_settings ? ", the settings" : "");
-	json_decref(faults);
-	config_set_fini(&set);
 	return is_right ? STATUS_DONE : STATUS_USAGE;
 }

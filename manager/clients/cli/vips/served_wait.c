@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/conditions/conditions.h"
@@ -20,7 +21,7 @@
 #define LONGEST_PAUSE_MS 400
 #define FIRST_PROBES_MS 550 // agents spread their first probes over 500 ms
 #define PROBE_REPORT_MS 150 // from the end of a probe until the state has its result
-#define QUIET_MS 1500 // a longer wait says what it is for
+#define QUIET_MS 1500 // after this time, the command prints the reason for its wait
 
 static bool is_announced(const struct node_list *muxes, const struct store *state, const struct vip_config *vip)
 {
@@ -65,16 +66,15 @@ static int check_prospects(const struct cli *cli, const struct ip_addr *vip, str
 	return is_possible ? 0 : error_set(err, ERR_UNAVAILABLE, "no mux can announce %s", IP_ADDR_TEXT(vip));
 }
 
-// Reads the VIP into cli->state, and says what is still missing, or NULL.
-static int look(struct cli *cli, const struct ip_addr *vip, uint64_t version, const char **ret_missing,
-                struct error *err)
+// Reads the VIP into cli->state. Sets *ret_missing to the reason why the VIP is not served yet, or to NULL.
+static int read_progress(struct cli *cli, const struct ip_addr *vip, uint64_t version, const char **ret_missing,
+                         struct error *err)
 {
 	struct wait_reply acks = {};
 	store_fini(&cli->state);
-	if (client_wait(cli->client, version, LONGEST_PAUSE_MS, &acks, err) != 0 ||
-	    vip_arrivals_ask(cli->client, vip, &cli->nodes, err) != 0 ||
-	    client_query(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_DIPS), &cli->state, err) != 0)
-		return err->code;
+	TRY(client_wait(cli->client, version, LONGEST_PAUSE_MS, &acks, err));
+	TRY(vip_arrivals_ask(cli->client, vip, &cli->nodes, err));
+	TRY(client_query(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_DIPS), &cli->state, err));
 	const struct vip_config *config = store_lookup_vip(&cli->state, vip);
 	if (config == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "somebody has deleted it again");
@@ -98,14 +98,13 @@ static bool may_be_probing(const struct node_status *host)
 
 static bool may_any_host_be_probing(struct cli *cli)
 {
-	struct node_list hosts = {};
-	bool may_be = false;
+	SCOPED(node_list_fini) struct node_list hosts = {};
 	if (client_get_hosts_of(cli->client, &cli->state, &hosts, &(struct error){}) != 0)
 		return true;
 	for (uint32_t i = 0; i < hosts.n; i++)
-		may_be |= !node_is_unreachable(&hosts.items[i]) && may_be_probing(&hosts.items[i]);
-	node_list_fini(&hosts);
-	return may_be;
+		if (!node_is_unreachable(&hosts.items[i]) && may_be_probing(&hosts.items[i]))
+			return true;
+	return false;
 }
 
 // A silent backend fails its first probe only at the probe's timeout.
@@ -114,8 +113,7 @@ static int await_first_probes(struct cli *cli, const struct ip_addr *vip, uint64
 {
 	const char *missing = nullptr;
 	uint32_t timeout_ms = 1;
-	if (look(cli, vip, version, &missing, err) != 0)
-		return err->code;
+	TRY(read_progress(cli, vip, version, &missing, err));
 	const struct vip_config *config = store_lookup_vip(&cli->state, vip);
 	for (uint32_t i = 0; i < config->n_endpoints; i++)
 		timeout_ms = MAX(timeout_ms, config->endpoints[i].probe.timeout_ms);
@@ -159,13 +157,13 @@ static void warn_of_servers(const struct store *state, const struct vip_config *
 		json_array_append_new(warnings, json_string(repair));
 }
 
-static void report(const struct cli *cli, const struct vip_config *vip, json_t *document)
+static void report_verdict(const struct cli *cli, const struct vip_config *vip, json_t *document)
 {
 	char text[VIP_VERDICT_TEXT_BYTES];
 	const struct vip_facts facts = { &cli->state, &(struct traffic_findings){}, &cli->nodes, nullptr };
 	const struct vip_verdict v = vip_verdict_of(&facts, vip);
 	const bool is_served = v.state == VIP_STATE_REDUCED || v.state == VIP_STATE_HEALTHY;
-	json_t *warnings = document != nullptr ? json_incref(json_object_get(document, "warnings")) : json_array();
+	json_auto_t *warnings = document != nullptr ? json_incref(json_object_get(document, "warnings")) : json_array();
 	warn_of_servers(&cli->state, vip, warnings);
 	if (v.cause != nullptr) {
 		json_array_append_new(warnings, json_string(vip_verdict_explain(&facts, &v, text)));
@@ -173,7 +171,6 @@ static void report(const struct cli *cli, const struct vip_config *vip, json_t *
 	}
 	if (document == nullptr)
 		print_warnings(warnings);
-	json_decref(warnings);
 	if (document != nullptr) {
 		json_object_set_new(document, "served", json_boolean(is_served));
 		json_object_set_new(document, "verdict", vip_verdict_make_json(&facts, &v));
@@ -202,7 +199,7 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 	if (awaits_probes && await_first_probes(cli, vip, version, limit_ms, &err) != 0)
 		return report_failed_wait(&err);
 	do {
-		if (look(cli, vip, version, &missing, &err) != 0)
+		if (read_progress(cli, vip, version, &missing, &err) != 0)
 			return report_failed_wait(&err);
 		if (missing == nullptr && !is_being_probed(&cli->nodes) && !is_being_tested(&cli->nodes))
 			break;
@@ -220,7 +217,7 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 		}
 	} while (polling_pause(&polling));
 	if (missing == nullptr) { // also when the time ends before the probes do
-		report(cli, store_lookup_vip(&cli->state, vip), document);
+		report_verdict(cli, store_lookup_vip(&cli->state, vip), document);
 		return STATUS_DONE;
 	}
 	cli_complain("the VIP is created, but %s after %u s; `anantactl status` shows why", missing, limit_ms / 1000);

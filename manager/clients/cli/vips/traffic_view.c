@@ -24,7 +24,7 @@ static void add_row(json_t *rows, json_t *counts, const char *name, json_t *valu
 
 static void print_endpoints(const json_t *endpoints)
 {
-	json_t *rows = json_array();
+	json_auto_t *rows = json_array();
 	for (size_t i = 0; i < json_array_size(endpoints); i++) {
 		json_t *e = json_array_get(endpoints, i);
 		const json_t *dips = json_object_get(e, "dips");
@@ -36,7 +36,6 @@ static void print_endpoints(const json_t *endpoints)
 	print_table("CONNECTIONS=name @DIP <BEGUN <COMPLETED <REFUSED <UNANSWERED <INCOMPLETE <DENIED <LIMITED <OPEN",
 	            rows);
 	print_table("TRAFFIC=name @DIP " VOLUME_TITLES " <HANDSHAKE-P50-US <P99-US=handshake_p99_us", rows);
-	json_decref(rows);
 }
 
 static double get_real(const json_t *object, const char *field)
@@ -69,11 +68,10 @@ static void add_loads(json_t *rows, const json_t *endpoint)
 
 static void print_loads(const json_t *endpoints)
 {
-	json_t *rows = json_array();
+	json_auto_t *rows = json_array();
 	for (size_t i = 0; i < json_array_size(endpoints); i++)
 		add_loads(rows, json_array_get(endpoints, i));
 	print_table("BALANCE=name @DIP <PASSED <PASSED-SHARE=share <TAKEN <LOAD RELATIVE-LOAD=bar", rows);
-	json_decref(rows);
 }
 
 static void print_findings(const char *title, const json_t *list)

@@ -4,14 +4,18 @@
 #include <stdlib.h>
 
 #include "common/base/sorted.h"
+#include "common/io/os/scoped.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/cli/shell/member_names.h"
 
 static void print_value(const json_t *value, const char *end)
 {
-	char *text = json_is_null(value) ? nullptr : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
-	printf("%s%s", json_is_string(value) ? json_string_value(value) : text != nullptr ? text : "default", end);
-	free(text);
+	if (json_is_string(value)) {
+		printf("%s%s", json_string_value(value), end);
+		return;
+	}
+	SCOPED_PTR(free) char *text = json_is_null(value) ? nullptr : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+	printf("%s%s", text != nullptr ? text : "default", end);
 }
 
 void print_settings_changes(const json_t *changes)
@@ -24,7 +28,7 @@ void print_settings_changes(const json_t *changes)
 	}
 }
 
-// NULL: the list has ended, or somebody has deleted the VIP again.
+// Returns the document of the list's i-th VIP, or NULL if the list has ended, or if somebody has deleted the VIP again.
 static const struct config_vip *document_at(const json_t *list, size_t i, const struct config_set *set)
 {
 	struct ip_addr addr;
@@ -44,7 +48,8 @@ static void print_put(const struct config_vip *document, const char *what)
 	putchar('\n');
 }
 
-// By address, and new addresses of pools last.
+// Prints the created and changed VIPs in the order of their addresses, with new addresses from pools last. Returns
+// their number.
 static size_t print_puts(const json_t *created, const json_t *changed, const struct config_set *set)
 {
 	size_t k = 0;
