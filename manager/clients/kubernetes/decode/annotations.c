@@ -4,6 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/list_reader.h"
+#include "common/base/scope.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/kubernetes/decode/option_value.h"
 #include "manager/clients/kubernetes/decode/reader.h"
@@ -92,7 +93,8 @@ static bool parse_choice(struct kube_service *s, enum kube_option option, const 
 	return true;
 }
 
-// The names follow each other in `texts`. Its first byte stays 0, for empty ones.
+// Appends a name to `texts`, where the names follow each other. The first byte of `texts` stays 0, and stands for an
+// empty name.
 static int store_name(struct kube_options *o, enum kube_option option, const char *text, struct error *err)
 {
 	size_t at = 1;
@@ -114,10 +116,9 @@ static int parse_option(struct kube_service *s, enum kube_option option, const c
 		return error_set(err, ERR_INVALID, "must be %s, but is \"%.100s\"", forms[option].expected, text);
 	}
 	const struct kube_option_row row = kube_option_row(option);
-	if (kube_option_parse(&row, text, &o->values[option], err) != 0)
-		return err->code;
-	if (kube_option_has_text(&row) && store_name(o, option, text, err) != 0)
-		return err->code;
+	TRY(kube_option_parse(&row, text, &o->values[option], err));
+	if (kube_option_has_text(&row))
+		TRY(store_name(o, option, text, err));
 	o->is_set[option] = kube_option_has_text(&row) || strcasecmp(text, "default") != 0;
 	return 0;
 }
@@ -133,7 +134,7 @@ static void read_option(const json_t *annotations, const char *key, enum kube_op
 	kube_problems_add(problems, "InvalidAnnotation", "%s %s", key, err.text);
 }
 
-// The option of one of our own keys, or KUBE_OPTIONS.
+// Returns the option that one of Ananta's own keys names, or KUBE_OPTIONS.
 static enum kube_option option_of_key(const char *key)
 {
 	if (strncmp(key, KUBE_OPTION_DOMAIN "/", sizeof KUBE_OPTION_DOMAIN) != 0)
@@ -156,8 +157,9 @@ static enum kube_option find_option(const char *name)
 	return KUBE_OPTIONS;
 }
 
-// Swapped letters count as two mistakes, which text_is_like does not allow in a short name.
-static bool resembles(const char *a, const char *b)
+// Returns true if one name may be a misspelling of the other. Swapped letters count as two mistakes, which text_is_like
+// does not allow in a short name.
+static bool is_likely_typo(const char *a, const char *b)
 {
 	return text_is_like(a, b) || (a[strspn(a, b)] == '\0' && b[strspn(b, a)] == '\0');
 }
@@ -171,7 +173,8 @@ static enum kube_option mark_meant(const json_t *annotations, const char *name, 
 		const struct kube_option_row row = kube_option_row(o);
 		if (!row.is_annotation || json_object_get(annotations, row.key) != nullptr)
 			continue;
-		const bool is_meant = exact != KUBE_OPTIONS ? o == exact : resembles(name, row.key + sizeof KUBE_OPTION_DOMAIN);
+		const bool is_meant =
+			exact != KUBE_OPTIONS ? o == exact : is_likely_typo(name, row.key + sizeof KUBE_OPTION_DOMAIN);
 		options->is_unclear[o] |= is_meant;
 		if (is_meant && first == KUBE_OPTIONS)
 			first = o;
@@ -217,7 +220,8 @@ static void check_key(const json_t *annotations, const char *key, struct kube_op
 		kube_problems_add(problems, "UnknownAnnotation", "the annotation %s is unknown, and has no effect", key);
 }
 
-// Our own key wins. An empty alias is not set, as its own load balancer has it.
+// Returns the key that sets an option. Ananta's own key wins. An empty alias counts as not set, as it does in the load
+// balancer that defines the alias.
 static const char *choose_key(const json_t *annotations, const struct kube_options *options, enum kube_option option)
 {
 	const char *own = kube_option_name(option);
@@ -246,7 +250,8 @@ bool kube_annotation_is_overruled(const json_t *annotations, const struct kube_s
 	return false;
 }
 
-// kube-vip prefers its annotation. But the field counts if the Service has that address, so that it does not move.
+// Returns true if kube-vip's annotation overrides spec.loadBalancerIP, as it does in kube-vip. But the field still
+// counts if the Service has that address, so that the Service does not move.
 static bool is_superseded(const struct kube_service *s, const char *key, const char *load_balancer_ip)
 {
 	struct ip_addr addr;

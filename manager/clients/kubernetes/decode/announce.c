@@ -1,6 +1,7 @@
 #include "manager/clients/kubernetes/decode/announce.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "common/model/pools/advertisement_rules.h"
 
@@ -77,11 +78,10 @@ bool kube_announce_selects(const json_t *entries, const struct kube_labels *node
 {
 	bool selects = false;
 	for (size_t i = 0; !selects && i < json_array_size(entries); i++) {
-		struct entry e;
+		SCOPED(entry_fini) struct entry e = {};
 		if (read_entry(entries, i, &e, &(struct error){}) == 0 && e.common.by != ADVERTISE_NONE)
 			for (const struct preference *p = e.preferences; p < e.preferences + e.n_preferences; p++)
 				selects |= !is_for_all_nodes(&e, p) && is_for_node(&e, p, node);
-		entry_fini(&e);
 	}
 	return selects;
 }
@@ -96,8 +96,7 @@ static int append_advertisement(const struct entry *e, const struct preference *
 	a.weight = (uint8_t)p->weight;
 	a.muxes = nullptr;
 	a.n_muxes = 0;
-	if (advertisements_validate(&a, 1, err) != 0) // a mistake must not wait for the first node that gets the labels
-		return err->code;
+	TRY(advertisements_validate(&a, 1, err)); // a mistake must not wait for the first node that gets the labels
 	if (!is_for_all_nodes(e, p)) {
 		a.muxes = names;
 		for (const struct kube_mux *mux = muxes->items; mux < muxes->items + muxes->n; mux++) {
@@ -120,8 +119,7 @@ static int append_preferences(const struct entry *e, const struct kube_muxes *mu
                               struct error *err)
 {
 	for (uint32_t i = 0; i < e->n_preferences; i++)
-		if (append_advertisement(e, &e->preferences[i], muxes, pool, err) != 0)
-			return err->code;
+		TRY(append_advertisement(e, &e->preferences[i], muxes, pool, err));
 	return 0;
 }
 
@@ -132,8 +130,7 @@ static int append_entry(struct entry *e, const struct kube_muxes *muxes, struct 
 	for (uint32_t i = 0; i < e->services.n; i++) {
 		if (kube_selector_format(&e->services.items[i], e->common.selector, sizeof e->common.selector, err) != 0)
 			return error_prefix(err, "service_selectors[%u]: ", i);
-		if (append_preferences(e, muxes, pool, err) != 0)
-			return err->code;
+		TRY(append_preferences(e, muxes, pool, err));
 	}
 	return 0;
 }
@@ -146,13 +143,9 @@ int kube_announce_resolve(const json_t *entries, const struct kube_muxes *muxes,
 	if (pool->advertisements == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (size_t i = 0; i < json_array_size(entries); i++) {
-		struct entry e;
-		int code = read_entry(entries, i, &e, err);
-		if (code == 0)
-			code = append_entry(&e, muxes, pool, err);
-		entry_fini(&e);
-		if (code != 0)
-			return code;
+		SCOPED(entry_fini) struct entry e = {};
+		TRY(read_entry(entries, i, &e, err));
+		TRY(append_entry(&e, muxes, pool, err));
 	}
 	if (pool->n_advertisements == 0)
 		pool->advertisements[pool->n_advertisements++].by = ADVERTISE_NONE;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/kubernetes/decode/option_value.h"
 
 bool kube_option_takes_default(const struct kube_option_row *row)
@@ -21,7 +22,7 @@ static int refuse_key(const char *key, struct error *err)
 	return error_set(err, ERR_INVALID, "is unknown; use the key of an annotation without ananta.io/, such as serve");
 }
 
-// YAML makes numbers and booleans of values without quotes.
+// Formats a value as the text of an annotation. YAML turns a value without quotes into a number or a boolean.
 static bool format_value(const json_t *value, char text[KUBE_OPTION_TEXT_BYTES])
 {
 	if (json_is_boolean(value))
@@ -44,8 +45,7 @@ static int add_default(struct kube_defaults *d, const char *pool, const char *ke
 		                 row.reason != nullptr ? row.reason : "each Service must choose it by its own annotation");
 	if (!format_value(value, item.text))
 		return error_set(err, ERR_INVALID, "must be a value of %s, got %s", row.key, json_describe(value, description));
-	if (kube_option_parse(&row, item.text, &item.number, err) != 0)
-		return err->code;
+	TRY(kube_option_parse(&row, item.text, &item.number, err));
 	if (d->n == KUBE_DEFAULTS_MAX)
 		return error_set(err, ERR_LIMIT, "exceeds the limit of %d defaults in all", KUBE_DEFAULTS_MAX);
 	text_copy(item.pool, sizeof item.pool, pool);

@@ -2,7 +2,7 @@
 
 #include "manager/clients/kubernetes/decode/selector.h"
 
-// Finds or adds it. NULL after any failure.
+// Returns the pool's policy, which is added if it is new. Returns NULL if the reader has failed, now or earlier.
 static struct kube_pool_policy *insert_policy(struct json_reader *r, const char *field, const char *pool,
                                               struct kube_pool_policies *all)
 {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/netlink/netlink_listeners.h"
@@ -62,14 +63,14 @@ struct egress {
 
 // ---- the table ----
 
-// A kernel whose nftables lack NAT must still get the other rules, and a ready pod.
+// Writes the table without the redirects. A kernel whose nftables lack NAT must still get the other rules, and the pod
+// must become ready.
 static int give_up_redirects(struct egress *e, struct egress_plan *plan, struct error *err)
 {
 	const struct error refusal = *err;
 	*err = (struct error){};
 	plan->redirects.n = 0;
-	if (egress_table_write(&e->table, plan, err) != 0)
-		return err->code;
+	TRY(egress_table_write(&e->table, plan, err));
 	e->redirects.n = 0;
 	log_warn("redirects-failed", "text=\"%s\"", refusal.text);
 	return 0;
@@ -99,7 +100,7 @@ static struct egress_redirects find_redirects(const struct egress *e)
 	return chosen;
 }
 
-static int reconcile(struct egress *e, struct error *err)
+static int reconcile_table(struct egress *e, struct error *err)
 {
 	const char *node = e->facts.config.node;
 	if (!e->table.is_written && egress_facts_lookup(&e->facts, EGRESS_NODES, "", node) == nullptr)
@@ -108,7 +109,7 @@ static int reconcile(struct egress *e, struct error *err)
 	const struct egress_redirects redirects = find_redirects(e);
 	if (is_intact && !e->facts.has_changed && egress_redirects_equal(&redirects, &e->table.plan.redirects))
 		return 0;
-	struct egress_plan plan;
+	SCOPED(egress_plan_fini) struct egress_plan plan = {};
 	if (egress_plan_make(&e->facts, &plan) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	plan.redirects = redirects;
@@ -117,11 +118,10 @@ static int reconcile(struct egress *e, struct error *err)
 	if (!is_intact || !egress_plan_equal(&plan, &e->table.plan))
 		code = write_table(e, &plan, e->table.is_written && !is_intact, err);
 	e->facts.has_changed = code != 0;
-	egress_plan_fini(&plan);
 	return code;
 }
 
-// Until then, the kernel's rules must stay as they are.
+// Returns true once every collection has been listed. Until then, the kernel's rules must stay as they are.
 static bool has_all_lists(const struct egress *e)
 {
 	for (uint32_t i = 0; i < e->n_feeds; i++)
@@ -135,7 +135,7 @@ static void on_timer(uv_timer_t *timer)
 	struct egress *e = timer->data;
 	struct error err = {};
 	const uint64_t start_ms = uv_now(&e->loop);
-	const bool has_failed = has_all_lists(e) && reconcile(e, &err) != 0;
+	const bool has_failed = has_all_lists(e) && reconcile_table(e, &err) != 0;
 	if (has_failed && strcmp(err.text, e->trouble.text) != 0)
 		log_error("egress-failed", "text=\"%s\"", err.text);
 	e->n_failures += has_failed;
@@ -145,7 +145,7 @@ static void on_timer(uv_timer_t *timer)
 	uv_timer_start(timer, on_timer, CHECK_MS, 0);
 }
 
-static void hurry(struct egress *e)
+static void schedule_early_pass(struct egress *e)
 {
 	const uint64_t now_ms = uv_now(&e->loop);
 	const uint64_t wait_ms = e->rests_until_ms > now_ms + GATHER_MS ? e->rests_until_ms - now_ms : GATHER_MS;
@@ -164,7 +164,7 @@ static int on_event(json_t *object, bool is_deleted, void *user)
 	                            : egress_intake_put(&e->facts, f->kind, object, &e->table.plan, &err);
 	if (code == ERR_MALFORMED)
 		log_warn("egress-unreadable", "text=\"%s\"", err.text);
-	hurry(e);
+	schedule_early_pass(e);
 	return code;
 }
 
@@ -184,10 +184,10 @@ static void on_end(void *user)
 	struct feed *f = user;
 	f->was_listed = true;
 	egress_facts_end_list(&f->egress->facts, f->kind, f->namespace);
-	hurry(f->egress);
+	schedule_early_pass(f->egress);
 }
 
-// What the list has brought is true, and the rest stays.
+// Does nothing, because the objects of an incomplete list are still valid, and the other objects stay.
 static void on_abort(void *user)
 {
 }
@@ -217,7 +217,8 @@ static int start_feed(struct egress *e, enum egress_kind kind, const char *names
 
 // ---- health and metrics ----
 
-// An outage of the API server leaves it ready, since the rules still work.
+// Returns the reason why the pod is not ready, or NULL. An outage of the API server leaves the pod ready, since the
+// rules still work.
 static const char *find_unreadiness(void *user)
 {
 	const struct egress *e = user;
@@ -262,20 +263,16 @@ static void on_signal(uv_signal_t *handle, int number)
 	uv_stop(handle->loop);
 }
 
-static int serve(struct egress *e, const struct egress_options *o, struct error *err)
+static int serve_until_signal(struct egress *e, const struct egress_options *o, struct error *err)
 {
 	struct kube_access access;
-	int code = kube_access_load(o->kubeconfig, o->context, &access, err);
-	if (code == 0)
-		code = kube_client_create(&e->loop, &access, &e->client, err);
-	for (enum egress_kind kind = 0; code == 0 && kind < (o->n_namespaces > 0 ? EGRESS_PODS : EGRESS_KINDS); kind++)
-		code = start_feed(e, kind, nullptr, err);
-	for (uint32_t i = 0; code == 0 && i < o->n_namespaces; i++)
-		code = start_feed(e, EGRESS_PODS, o->namespaces[i], err);
-	if (code == 0)
-		code = kube_monitor_start(&e->monitor, &e->loop, &o->listen, err);
-	if (code != 0)
-		return code;
+	TRY(kube_access_load(o->kubeconfig, o->context, &access, err));
+	TRY(kube_client_create(&e->loop, &access, &e->client, err));
+	for (enum egress_kind kind = 0; kind < (o->n_namespaces > 0 ? EGRESS_PODS : EGRESS_KINDS); kind++)
+		TRY(start_feed(e, kind, nullptr, err));
+	for (uint32_t i = 0; i < o->n_namespaces; i++)
+		TRY(start_feed(e, EGRESS_PODS, o->namespaces[i], err));
+	TRY(kube_monitor_start(&e->monitor, &e->loop, &o->listen, err));
 	uv_timer_init(&e->loop, &e->timer);
 	uv_timer_start(&e->timer, on_timer, CHECK_MS, 0);
 	program_watch_signals(&e->signals, &e->loop, on_signal, e);
@@ -285,7 +282,7 @@ static int serve(struct egress *e, const struct egress_options *o, struct error 
 	program_close_signals(&e->signals);
 	uv_close((uv_handle_t *)&e->timer, nullptr);
 	e->redirects.n = 0; // nobody would end them when another program takes the port
-	return e->table.plan.redirects.n > 0 ? reconcile(e, err) : 0;
+	return e->table.plan.redirects.n > 0 ? reconcile_table(e, err) : 0;
 }
 
 static bool is_port_taken(uint16_t port)
@@ -299,7 +296,8 @@ static bool is_port_taken(uint16_t port)
 	return is_taken;
 }
 
-// Helm starts this before it ends the egress pod, which would repair its rules. The port may be another program's.
+// Waits for the egress pod to release its port, and then removes the rules. Helm starts the clean-up before it ends
+// that pod, which would repair its rules. The wait is limited, because the port may be another program's.
 static int clean_up(struct egress *e, uint16_t port, struct error *err)
 {
 	for (uint32_t ms = 0; port != 0 && ms < END_WAIT_MS && is_port_taken(port); ms += CHECK_MS) {
@@ -309,7 +307,7 @@ static int clean_up(struct egress *e, uint16_t port, struct error *err)
 	return write_table(e, &(struct egress_plan){}, false, err);
 }
 
-static void fini(struct egress *e)
+static void egress_fini(struct egress *e)
 {
 	kube_monitor_stop(&e->monitor);
 	for (uint32_t i = 0; i < e->n_feeds; i++)
@@ -338,7 +336,7 @@ int kube_egress_main(int argc, char **argv)
 	program_init_loop(&e.loop);
 	int code = egress_table_init(&e.table, &err);
 	if (code == 0)
-		code = o.cleans_up ? clean_up(&e, o.listen.port, &err) : serve(&e, &o, &err);
-	fini(&e);
+		code = o.cleans_up ? clean_up(&e, o.listen.port, &err) : serve_until_signal(&e, &o, &err);
+	egress_fini(&e);
 	return code == 0 ? EXIT_SUCCESS : program_fail(EGRESS_PROGRAM, code, &err);
 }

@@ -5,39 +5,33 @@
 #include "manager/clients/kubernetes/decode/decode.h"
 #include "manager/clients/kubernetes/decode/reader.h"
 
+SCOPED_PTR_DEFINE(struct kube_service *, kube_service_destroy)
+SCOPED_PTR_DEFINE(struct kube_slice *, kube_slice_destroy)
+SCOPED_PTR_DEFINE(struct kube_node *, kube_node_destroy)
+
 static int put_service(struct egress_facts *f, const json_t *object, const struct egress_plan *in_force,
                        struct error *err)
 {
-	struct kube_service *service;
-	int code = kube_service_decode(object, &service, err);
-	if (code != 0)
-		return code;
+	SCOPED_PTR(kube_service_destroy) struct kube_service *service = nullptr;
+	TRY(kube_service_decode(object, &service, err));
 	bool is_in_force = false;
 	for (uint32_t i = 0; i < service->n_ingress; i++)
 		is_in_force |= egress_plan_has_source(in_force, &service->ingress[i].addr);
-	code = egress_facts_put_service(f, service, is_in_force);
-	kube_service_destroy(service);
-	return code;
+	return egress_facts_put_service(f, service, is_in_force);
 }
 
 static int put_slice(struct egress_facts *f, const json_t *object, struct error *err)
 {
-	struct kube_slice *slice = nullptr;
-	int code = kube_slice_decode(object, &slice, err);
-	if (code == 0)
-		code = egress_facts_put_slice(f, slice);
-	kube_slice_destroy(slice);
-	return code;
+	SCOPED_PTR(kube_slice_destroy) struct kube_slice *slice = nullptr;
+	TRY(kube_slice_decode(object, &slice, err));
+	return egress_facts_put_slice(f, slice);
 }
 
 static int put_node(struct egress_facts *f, const json_t *object, struct error *err)
 {
-	struct kube_node *node = nullptr;
-	int code = kube_node_decode(object, &node, err);
-	if (code == 0)
-		code = egress_facts_put_node(f, node);
-	kube_node_destroy(node);
-	return code;
+	SCOPED_PTR(kube_node_destroy) struct kube_node *node = nullptr;
+	TRY(kube_node_decode(object, &node, err));
+	return egress_facts_put_node(f, node);
 }
 
 // A pod that has finished keeps its addresses in its status, although another pod may have them by now.
@@ -76,8 +70,7 @@ int egress_intake_put(struct egress_facts *f, enum egress_kind kind, const json_
 int egress_intake_remove(struct egress_facts *f, enum egress_kind kind, const json_t *object, struct error *err)
 {
 	struct kube_meta meta;
-	const int code = kube_meta_decode(object, &meta, err);
-	if (code == 0)
-		egress_facts_remove(f, kind, &meta);
-	return code;
+	TRY(kube_meta_decode(object, &meta, err));
+	egress_facts_remove(f, kind, &meta);
+	return 0;
 }

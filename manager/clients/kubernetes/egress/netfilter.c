@@ -10,6 +10,7 @@
 #include <linux/netfilter/nfnetlink_conntrack.h>
 
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 
 union request {
 	struct nlmsghdr header;
@@ -18,7 +19,7 @@ union request {
 
 typedef void (*visit_fn)(const struct nlmsghdr *message, void *user);
 
-static struct nlmsghdr *begin(union request *r, uint8_t subsystem, uint8_t type, uint8_t family, uint16_t flags)
+static struct nlmsghdr *begin_request(union request *r, uint8_t subsystem, uint8_t type, uint8_t family, uint16_t flags)
 {
 	memset(r, 0, sizeof *r);
 	struct nlmsghdr *h = mnl_nlmsg_put_header(r->bytes);
@@ -28,8 +29,9 @@ static struct nlmsghdr *begin(union request *r, uint8_t subsystem, uint8_t type,
 	return h;
 }
 
-// Returns 0 or an errno. Unlike mnl_cb_run, it accepts a dump during which another table has changed.
-static int receive(const struct mnl_socket *s, visit_fn visit, void *user)
+// Passes each reply to `visit`, and returns 0 or an errno. Unlike mnl_cb_run, this function accepts a dump during which
+// another table has changed.
+static int receive_replies(const struct mnl_socket *s, visit_fn visit, void *user)
 {
 	alignas(struct nlmsghdr) char bytes[32768];
 	for (int n; (n = (int)mnl_socket_recvfrom(s, bytes, sizeof bytes)) >= 0;) {
@@ -43,12 +45,13 @@ static int receive(const struct mnl_socket *s, visit_fn visit, void *user)
 	return errno;
 }
 
-// An object that does not exist is no error.
-static int ask(const struct nlmsghdr *request, visit_fn visit, void *user, struct error *err)
+// Sends a request, and passes each reply to `visit`. An object that does not exist is no error.
+static int query_netfilter(const struct nlmsghdr *request, visit_fn visit, void *user, struct error *err)
 {
 	struct mnl_socket *s = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-	const int number =
-		s != nullptr && mnl_socket_sendto(s, request, request->nlmsg_len) >= 0 ? receive(s, visit, user) : errno;
+	const int number = s != nullptr && mnl_socket_sendto(s, request, request->nlmsg_len) >= 0
+	                       ? receive_replies(s, visit, user)
+	                       : errno;
 	if (s != nullptr)
 		mnl_socket_close(s);
 	if (number == 0 || number == ENOENT)
@@ -57,7 +60,7 @@ static int ask(const struct nlmsghdr *request, visit_fn visit, void *user, struc
 	                 number == EPERM ? "; the program needs the capability NET_ADMIN" : "");
 }
 
-// It skips the header, which has the generation of the whole ruleset.
+// Adds a message to the hash, but skips the message's header, which has the generation of the whole ruleset.
 static void hash_message(const struct nlmsghdr *message, void *user)
 {
 	uint64_t *hash = user;
@@ -71,17 +74,16 @@ int netfilter_hash_table(uint64_t *ret_hash, struct error *err)
 {
 	union request r;
 	uint64_t hash = 0;
-	mnl_attr_put_strz(begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETRULE, NFPROTO_INET, NLM_F_DUMP), NFTA_RULE_TABLE,
-	                  EGRESS_TABLE);
-	int code = ask(&r.header, hash_message, &hash, err);
-	if (code == 0 && hash != 0) {
-		mnl_attr_put_strz(begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETTABLE, NFPROTO_INET, NLM_F_ACK), NFTA_TABLE_NAME,
-		                  EGRESS_TABLE);
-		code = ask(&r.header, hash_message, &hash, err);
+	mnl_attr_put_strz(begin_request(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETRULE, NFPROTO_INET, NLM_F_DUMP),
+	                  NFTA_RULE_TABLE, EGRESS_TABLE);
+	TRY(query_netfilter(&r.header, hash_message, &hash, err));
+	if (hash != 0) {
+		mnl_attr_put_strz(begin_request(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETTABLE, NFPROTO_INET, NLM_F_ACK),
+		                  NFTA_TABLE_NAME, EGRESS_TABLE);
+		TRY(query_netfilter(&r.header, hash_message, &hash, err));
 	}
-	if (code == 0)
-		*ret_hash = hash;
-	return code;
+	*ret_hash = hash;
+	return 0;
 }
 
 struct purge {
@@ -98,7 +100,7 @@ static const struct nlattr *find_between(const struct nlattr *a, const char *end
 	return nullptr;
 }
 
-static const struct nlattr *find(const struct nlmsghdr *h, uint16_t type)
+static const struct nlattr *find_attribute(const struct nlmsghdr *h, uint16_t type)
 {
 	return find_between(mnl_nlmsg_get_payload_offset(h, sizeof(struct nfgenmsg)), mnl_nlmsg_get_payload_tail(h), type);
 }
@@ -127,7 +129,7 @@ static bool has_rule(const struct egress_plan *plan, const struct egress_rule *r
 	return false;
 }
 
-// Would the plan give this flow another source than the one that it has?
+// Returns true if the plan would give this flow a source other than its present one.
 static bool misses_rule(const struct egress_plan *plan, const struct nlattr *original, const struct ip_addr *source)
 {
 	const struct ip_addr pod = addr_of(original, true);
@@ -142,8 +144,8 @@ static bool misses_rule(const struct egress_plan *plan, const struct nlattr *ori
 
 static bool is_stuck(const struct purge *p, const struct nlmsghdr *flow, const struct ip_addr *source)
 {
-	const struct nlattr *original = find(flow, CTA_TUPLE_ORIG);
-	const struct nlattr *status = find(flow, CTA_STATUS);
+	const struct nlattr *original = find_attribute(flow, CTA_TUPLE_ORIG);
+	const struct nlattr *status = find_attribute(flow, CTA_STATUS);
 	const struct nlattr *protocol = find_nested(find_nested(original, CTA_TUPLE_PROTO), CTA_PROTO_NUM);
 	if (status == nullptr || protocol == nullptr)
 		return false;
@@ -158,17 +160,17 @@ static bool is_stuck(const struct purge *p, const struct nlmsghdr *flow, const s
 static void purge_flow(const struct nlmsghdr *flow, void *user)
 {
 	struct purge *p = user;
-	const struct nlattr *reply = find(flow, CTA_TUPLE_REPLY);
+	const struct nlattr *reply = find_attribute(flow, CTA_TUPLE_REPLY);
 	const struct ip_addr source = addr_of(reply, false);
 	if (reply == nullptr || !is_stuck(p, flow, &source))
 		return;
 	union request r;
-	struct nlmsghdr *h =
-		begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_DELETE, ip_addr_is_v4(&source) ? AF_INET : AF_INET6, NLM_F_ACK);
+	struct nlmsghdr *h = begin_request(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_DELETE,
+	                                   ip_addr_is_v4(&source) ? AF_INET : AF_INET6, NLM_F_ACK);
 	// Without the tuple, the request would delete all flows.
 	if (mnl_attr_put_check(h, sizeof r, CTA_TUPLE_REPLY | NLA_F_NESTED, mnl_attr_get_payload_len(reply),
 	                       mnl_attr_get_payload(reply)))
-		(void)ask(h, nullptr, nullptr, &p->error);
+		(void)query_netfilter(h, nullptr, nullptr, &p->error);
 }
 
 int netfilter_forget_flows(const struct egress_plan *old, const struct egress_plan *plan, struct error *err)
@@ -181,12 +183,12 @@ int netfilter_forget_flows(const struct egress_plan *old, const struct egress_pl
 		loses_source |= !egress_plan_has_source(plan, &old->rules[i].source);
 	for (uint32_t i = 0; i < plan->n_rules; i++)
 		gains_rule |= !has_rule(old, &plan->rules[i]);
-	struct nlmsghdr *dump = begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, AF_UNSPEC, NLM_F_DUMP);
+	struct nlmsghdr *dump = begin_request(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, AF_UNSPEC, NLM_F_DUMP);
 	if (!loses_source) { // the kernel then sends only unanswered flows
 		mnl_attr_put_u32(dump, CTA_STATUS, 0);
 		mnl_attr_put_u32(dump, CTA_STATUS_MASK, htonl(IPS_SEEN_REPLY));
 	}
 	if (loses_source || gains_rule)
-		(void)ask(dump, purge_flow, &p, &p.error);
+		(void)query_netfilter(dump, purge_flow, &p, &p.error);
 	return p.error.code == ERR_OK ? 0 : error_copy(err, &p.error);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/scope.h"
 #include "common/io/os/program.h"
 #include "common/model/settings.h"
 #include "common/model/typed_addr.h"
@@ -59,25 +60,24 @@ static int add_prefix(struct egress_options *o, const struct ip_prefix *prefix, 
 
 static int add_prefixes(struct egress_options *o, const char *list, struct error *err)
 {
-	int code = 0;
-	for (struct list_reader l = { .rest = list_is_none(list) ? "" : list }; code == 0 && list_next(&l);) {
+	for (struct list_reader l = { .rest = list_is_none(list) ? "" : list }; list_next(&l);) {
 		struct ip_prefix prefix;
-		code = typed_prefix_parse_any(l.item, &prefix, err);
-		if (code == 0)
-			code = ip_prefix_is_clean(&prefix) ? add_prefix(o, &prefix, err)
-			                                   : error_set(err, ERR_INVALID, "%s has bits beyond its length", l.item);
+		TRY(typed_prefix_parse_any(l.item, &prefix, err));
+		if (!ip_prefix_is_clean(&prefix))
+			return error_set(err, ERR_INVALID, "%s has bits beyond its length", l.item);
+		TRY(add_prefix(o, &prefix, err));
 	}
-	return code;
+	return 0;
 }
 
-// Those of the setting snat.never, and IPv6's unique local addresses, which most pod networks use.
+// Adds the default prefixes of the setting snat.never, and IPv6's unique local addresses, which most pod networks use.
 static int add_default_prefixes(struct egress_options *o, struct error *err)
 {
 	const struct cluster_settings settings = cluster_settings_default();
-	int code = add_prefixes(o, "fc00::/7", err);
-	for (uint32_t i = 0; code == 0 && i < settings.n_no_snat; i++)
-		code = add_prefix(o, &settings.no_snat[i], err);
-	return code;
+	TRY(add_prefixes(o, "fc00::/7", err));
+	for (uint32_t i = 0; i < settings.n_no_snat; i++)
+		TRY(add_prefix(o, &settings.no_snat[i], err));
+	return 0;
 }
 
 static int set_node(struct egress_options *o, const char *name, struct error *err)
@@ -112,7 +112,7 @@ static int read_redirects(struct egress_redirects *redirects, struct error *err)
 	return 0;
 }
 
-static int take(struct egress_options *o, int option, const char *value, struct error *err)
+static int apply_option(struct egress_options *o, int option, const char *value, struct error *err)
 {
 	switch (option) {
 	case 'n': return set_node(o, value, err);
@@ -135,8 +135,8 @@ static int take(struct egress_options *o, int option, const char *value, struct 
 	}
 }
 
-// `problem` is NULL if getopt has named it.
-static bool refuse(const char *problem, int *ret_status)
+// Prints a usage error, and returns false. `problem` is NULL if getopt has printed the problem already.
+static bool refuse_usage(const char *problem, int *ret_status)
 {
 	if (problem != nullptr)
 		fprintf(stderr, EGRESS_PROGRAM ": %s\n", problem);
@@ -152,7 +152,7 @@ bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *
 	*o = (struct egress_options){ .config = { .class = KUBE_CLASS, .exempt = o->exempt } };
 	for (int option, row = 0; (option = getopt_long(argc, argv, "", table, &row)) != -1;) {
 		if (option == '?')
-			return refuse(nullptr, ret_status);
+			return refuse_usage(nullptr, ret_status);
 		if (option == 'h') {
 			fputs(help, stdout);
 			*ret_status = EXIT_SUCCESS;
@@ -160,16 +160,18 @@ bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *
 		}
 		if (table[row].has_arg && option != 'N' && option != 'e' && option != 's') // the lists add up
 			values[row] = program_take_value(EGRESS_PROGRAM, table[row].name, values[row], optarg);
-		if (take(o, option, optarg, &err) != 0) {
+		if (apply_option(o, option, optarg, &err) != 0) {
 			(void)error_prefix(&err, "--%s: ", table[row].name);
-			return refuse(err.text, ret_status);
+			return refuse_usage(err.text, ret_status);
 		}
 	}
 	if (optind < argc)
-		return refuse("too many arguments", ret_status);
+		return refuse_usage("too many arguments", ret_status);
 	if (o->config.node == nullptr && !o->cleans_up)
-		return refuse("--node NAME is missing", ret_status);
+		return refuse_usage("--node NAME is missing", ret_status);
 	if (read_redirects(&o->redirects, &err) != 0)
-		return refuse(err.text, ret_status);
-	return o->has_never || add_default_prefixes(o, &err) == 0 || refuse(err.text, ret_status);
+		return refuse_usage(err.text, ret_status);
+	if (!o->has_never && add_default_prefixes(o, &err) != 0)
+		return refuse_usage(err.text, ret_status);
+	return true;
 }

@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/io/os/child.h"
 #include "common/io/os/log.h"
+#include "common/io/os/scoped.h"
 #include "common/model/value_text.h"
 #include "manager/clients/kubernetes/egress/netfilter.h"
 
@@ -38,7 +39,8 @@ static void print_family(FILE *to, const struct egress_plan *plan, enum kube_fam
 	fputs(n > 0 ? "}\n" : "", to);
 }
 
-// `family`: of the Services' addresses, or KUBE_FAMILIES for node ports.
+// Prints the rule that refuses closed UDP ports. `family` is that of the Services' addresses, or KUBE_FAMILIES for node
+// ports.
 static void print_closed(FILE *to, const struct egress_plan *plan, unsigned family)
 {
 	static const char *const keys[] = { "ip daddr . udp dport", "ip6 daddr . udp dport", "udp dport" };
@@ -55,7 +57,8 @@ static void print_closed(FILE *to, const struct egress_plan *plan, unsigned fami
 	fputs(n > 0 ? "} reject\n" : "", to);
 }
 
-// These chains come after kube-proxy's translation and before its filters. So even an outdated rule refuses nothing that it sends to a pod.
+// These chains come after kube-proxy's translation and before its filters. So even an outdated rule refuses no packet
+// that kube-proxy sends to a pod.
 static void print_refusals(FILE *to, const struct egress_plan *plan)
 {
 	fputs("table inet " EGRESS_TABLE " {\nchain input {\ntype filter hook input priority -120\n", to);
@@ -78,8 +81,8 @@ static void print_redirects(FILE *to, const struct egress_redirects *redirects, 
 	fputs("}\n}\n", to);
 }
 
-// Network plugins and kube-proxy masquerade at priority 100, and the first translation wins. A connection whose destination was
-// translated goes to a Service.
+// Network plugins and kube-proxy masquerade at priority 100, and the first translation wins. A connection whose
+// destination was translated goes to a Service.
 static void print_script(FILE *to, const struct egress_plan *plan)
 {
 	fprintf(to, "add table inet %s\ndelete table inet %s\n", EGRESS_TABLE, EGRESS_TABLE);
@@ -104,37 +107,34 @@ static void print_script(FILE *to, const struct egress_plan *plan)
 	fputs("}\n}\n", to);
 }
 
-// The caller frees out->text in any case.
-static int run_nft(const char *option, const char *operand, size_t max_bytes, struct child_output *out,
-                   struct error *err)
+// Runs nft. The caller frees its output in *ret_text, unless `ret_text` is NULL.
+static int run_nft(const char *option, const char *operand, size_t max_bytes, char **ret_text, struct error *err)
 {
+	struct child_output out = {};
 	const int code =
-		child_run((const char *[]){ "nft", option, operand, nullptr }, max_bytes, NFT_TIMEOUT_MS, out, err);
+		child_run((const char *[]){ "nft", option, operand, nullptr }, max_bytes, NFT_TIMEOUT_MS, &out, err);
+	SCOPED_MEMORY char *text = out.text;
 	if (code != 0)
 		return error_prefix(err, "nftables: ");
-	if (out->status != 0)
-		return error_set(err, ERR_IO, "nft failed: %.*s", (int)strcspn(out->complaint, "\n"), out->complaint);
+	if (out.status != 0)
+		return error_set(err, ERR_IO, "nft failed: %.*s", (int)strcspn(out.complaint, "\n"), out.complaint);
+	if (ret_text != nullptr)
+		*ret_text = TAKE(text);
 	return 0;
 }
 
-static int load(const struct egress_plan *plan, struct error *err)
+static int load_plan(const struct egress_plan *plan, struct error *err)
 {
-	const int fd = memfd_create(EGRESS_TABLE, 0); // nft inherits it
-	FILE *script = fd >= 0 ? fdopen(fd, "w") : nullptr;
-	struct child_output out = {};
+	SCOPED_FD int fd = memfd_create(EGRESS_TABLE, 0); // nft inherits it
+	SCOPED_PTR(fclose) FILE *script = fd >= 0 ? fdopen(fd, "w") : nullptr;
+	if (script == nullptr)
+		return error_set(err, ERR_IO, "cannot write the rules: %s", strerror(errno));
 	char path[32];
-	text_format(path, sizeof path, "/proc/self/fd/%d", fd);
-	if (script != nullptr)
-		print_script(script, plan);
-	const int code = script != nullptr && fflush(script) == 0 && !ferror(script)
-	                     ? run_nft("--file", path, ERROR_TEXT_BYTES, &out, err)
-	                     : error_set(err, ERR_IO, "cannot write the rules: %s", strerror(errno));
-	if (script != nullptr)
-		fclose(script);
-	else if (fd >= 0)
-		close(fd);
-	memory_free(out.text);
-	return code;
+	text_format(path, sizeof path, "/proc/self/fd/%d", fd_take(&fd)); // the stream owns the descriptor now
+	print_script(script, plan);
+	if (fflush(script) != 0 || ferror(script))
+		return error_set(err, ERR_IO, "cannot write the rules: %s", strerror(errno));
+	return run_nft("--file", path, ERROR_TEXT_BYTES, nullptr, err);
 }
 
 // Finds each "POD : SOURCE" in nft's listing.
@@ -158,17 +158,14 @@ static int read_rules(char *listing, struct egress_plan *plan, struct error *err
 
 int egress_table_init(struct egress_table *t, struct error *err)
 {
-	struct child_output out = {};
+	SCOPED_MEMORY char *listing = nullptr;
 	*t = (struct egress_table){};
-	int code = netfilter_hash_table(&t->hash, err);
-	if (code == 0)
-		code = run_nft(t->hash != 0 ? "list table inet " EGRESS_TABLE : "--version", nullptr, LISTING_BYTES_MAX, &out,
-		               err);
-	if (code == 0)
-		code = read_rules(out.text, &t->plan, err);
+	TRY(netfilter_hash_table(&t->hash, err));
+	TRY(run_nft(t->hash != 0 ? "list table inet " EGRESS_TABLE : "--version", nullptr, LISTING_BYTES_MAX, &listing,
+	            err));
+	const int code = read_rules(listing, &t->plan, err);
 	if (code != 0)
 		egress_table_fini(t);
-	memory_free(out.text);
 	return code;
 }
 
@@ -179,18 +176,14 @@ void egress_table_fini(struct egress_table *t)
 
 int egress_table_write(struct egress_table *t, struct egress_plan *plan, struct error *err)
 {
-	int code = load(plan, err);
-	if (code == 0)
-		code = netfilter_hash_table(&t->hash, err);
-	if (code != 0)
-		return code;
+	TRY(load_plan(plan, err));
+	TRY(netfilter_hash_table(&t->hash, err));
 	struct error problem;
 	if (netfilter_forget_flows(&t->plan, plan, &problem) != 0)
 		log_warn("egress-flows-kept", "text=\"%s\"", problem.text);
 	egress_plan_fini(&t->plan);
-	t->plan = *plan;
+	t->plan = TAKE(*plan);
 	t->is_written = true;
-	*plan = (struct egress_plan){};
 	return 0;
 }
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
@@ -25,7 +26,7 @@ struct kube_identity {
 	uv_timer_t timer; // starts the next round, or ends an inquiry that takes too long
 	uint64_t retry_ms;
 	uint64_t hurry_ms;
-	// What the controller uses:
+	// The controller uses these:
 	json_t *record; // NULL with a directory
 	struct credentials *credentials;
 	struct kube_managers managers;
@@ -62,7 +63,7 @@ static void release_round(struct kube_identity *id)
 	id->is_running = false;
 }
 
-static uint64_t grow(uint64_t pause_ms)
+static uint64_t next_backoff_ms(uint64_t pause_ms)
 {
 	const uint64_t longest_ms = pod_is_of_site() ? SITE_RETRY_LONGEST_MS : RETRY_LONGEST_MS;
 	return pause_ms == 0 ? RETRY_FIRST_MS : MIN(2 * pause_ms, longest_ms);
@@ -75,7 +76,7 @@ static uint64_t usual_pause_ms(const struct kube_identity *id)
 	return share_ms < ROUND_MS ? share_ms : ROUND_MS;
 }
 
-// `err`: NULL after a success.
+// Ends the round, and schedules the next one. `err` is NULL after a success.
 static void end_round(struct kube_identity *id, const struct error *err)
 {
 	if (err != nullptr && strcmp(err->text, id->status.problem.text) != 0)
@@ -84,7 +85,7 @@ static void end_round(struct kube_identity *id, const struct error *err)
 	id->status.failures += err != nullptr;
 	if (err == nullptr || id->status.failing_since_ms == 0)
 		id->status.failing_since_ms = err != nullptr ? uv_now(id->timer.loop) : 0;
-	id->retry_ms = err != nullptr ? grow(id->retry_ms) : 0;
+	id->retry_ms = err != nullptr ? next_backoff_ms(id->retry_ms) : 0;
 	release_round(id);
 	uv_timer_start(&id->timer, begin_round,
 	               err != nullptr && id->config.join_dir != nullptr ? id->retry_ms : usual_pause_ms(id), 0);
@@ -97,8 +98,10 @@ static void on_timeout(uv_timer_t *timer)
 	end_round(timer->data, &(struct error){ .code = ERR_TIMEOUT, .text = "the managers do not answer" });
 }
 
-// With the token if id->pinned is set, and otherwise with the certificate.
-static void inquire(struct kube_identity *id, void (*on_end)(const struct join_reply *, const struct error *, void *))
+// Asks the managers for a certificate. The request is authenticated by the token if id->pinned is set, and otherwise by
+// the present certificate.
+static void ask_for_certificate(struct kube_identity *id,
+                                void (*on_end)(const struct join_reply *, const struct error *, void *))
 {
 	struct error err = {};
 	struct kube_inquiry *q = &id->inquiry;
@@ -138,7 +141,8 @@ static void note_certificate(struct kube_identity *id)
 
 // ---- a directory of certificates ----
 
-// An open connection would keep the old certificate.
+// Reports a changed certificate to the controller. The connections are refreshed, because an open one would keep the
+// old certificate.
 static void announce_files(struct kube_identity *id)
 {
 	conn_refresh(id->credentials);
@@ -167,7 +171,7 @@ static void poll_files(struct kube_identity *id)
 	announce_files(id);
 	if (issuer_finds_tenant_due(credentials_certificate(id->credentials), clock_ms(CLOCK_REALTIME) / 1000) &&
 	    access(id->config.tls_dir, W_OK) == 0)
-		inquire(id, on_answer_for_files);
+		ask_for_certificate(id, on_answer_for_files);
 	else
 		end_round(id, nullptr);
 }
@@ -180,21 +184,20 @@ static void announce_record(struct kube_identity *id)
 	id->config.on_change(id->credentials, id->published.n > 0 ? &id->published : &id->managers, id->config.user);
 }
 
-// Takes the record.
-static int adopt(struct kube_identity *id, json_t *record, struct error *err)
+// Makes the controller use the certificate and the managers of `taken`, and takes ownership of that record.
+static int adopt_record(struct kube_identity *id, json_t *taken, struct error *err)
 {
 	struct credentials *credentials;
-	const bool is_same = json_equal(record, id->record);
-	if (is_same || kube_record_open(record, id->mounted.cluster, &credentials, err) != 0) {
-		json_decref(record);
-		return is_same ? 0 : err->code;
-	}
+	json_auto_t *record = taken;
+	if (json_equal(record, id->record))
+		return 0;
+	TRY(kube_record_open(record, id->mounted.cluster, &credentials, err));
 	json_decref(id->record);
 	credentials_unref(id->credentials);
-	id->record = record;
+	id->record = TAKE(record);
 	id->credentials = credentials;
 	id->managers.n = 0;
-	if (kube_managers_parse(kube_record_text(record, KUBE_RECORD_MANAGERS), &id->managers, nullptr) != 0)
+	if (kube_managers_parse(kube_record_text(id->record, KUBE_RECORD_MANAGERS), &id->managers, nullptr) != 0)
 		id->managers = id->mounted.managers;
 	id->status.until_s = credentials_certificate(credentials)->until_s;
 	announce_record(id);
@@ -230,7 +233,7 @@ static void on_written(const struct kube_reply *reply, void *user)
 }
 
 // The Secret's resourceVersion makes the write fail if somebody else has written since it was read.
-static void save(struct kube_identity *id)
+static void save_record(struct kube_identity *id)
 {
 	json_t *saved = kube_record_decode(id->secret);
 	const bool is_saved = json_equal(saved, id->record);
@@ -252,13 +255,13 @@ static void take_answer(struct kube_identity *id, const struct join_reply *reply
 	struct error err = {};
 	json_t *record = id->pinned != nullptr ? json_object() : json_copy(id->record);
 	kube_record_update(record, reply, id->request.key);
-	if (adopt(id, record, &err) != 0) {
+	if (adopt_record(id, record, &err) != 0) {
 		end_round(id, &err);
 		return;
 	}
 	if (reply->tenant_chain != nullptr)
 		note_certificate(id);
-	save(id);
+	save_record(id);
 }
 
 static void on_answer_to_token(const struct join_reply *reply, const struct error *failure, void *user)
@@ -279,7 +282,8 @@ static void on_answer_to_token(const struct join_reply *reply, const struct erro
 	end_round(id, &err);
 }
 
-// No use is spent while the Secret, which may have a good certificate, is unknown.
+// Joins with the token. No use of the token is spent while the Secret cannot be read, because the Secret may have a
+// good certificate.
 static void use_token(struct kube_identity *id, const struct error *reason)
 {
 	id->reason = *reason;
@@ -289,10 +293,11 @@ static void use_token(struct kube_identity *id, const struct error *reason)
 	         credentials_create_pinned(id->token.pin, nullptr, &id->pinned, &id->bad_token) != 0)
 		on_answer_to_token(nullptr, &id->bad_token, id);
 	else
-		inquire(id, on_answer_to_token);
+		ask_for_certificate(id, on_answer_to_token);
 }
 
-// A token of another site does not take the controller from a site that still accepts it.
+// Falls back to the token only after a refusal, so a token of another site does not take the controller from a site
+// that still accepts its certificate.
 static void on_answer(const struct join_reply *reply, const struct error *failure, void *user)
 {
 	struct kube_identity *id = user;
@@ -330,7 +335,7 @@ static void on_read(const struct kube_reply *reply, void *user)
 	const char *version = kube_record_text(json_object_get(id->secret, "metadata"), "resourceVersion");
 	if (id->record == nullptr || (id->secret != nullptr && strcmp(version, id->version) != 0)) {
 		text_copy(id->version, sizeof id->version, version);
-		(void)adopt(id, kube_record_decode(id->secret), &why);
+		(void)adopt_record(id, kube_record_decode(id->secret), &why);
 	}
 	if (id->must_announce && id->unread.code != 0) {
 		end_round(id, &id->unread);
@@ -339,7 +344,7 @@ static void on_read(const struct kube_reply *reply, void *user)
 	if (id->must_announce && id->record != nullptr)
 		announce_record(id);
 	if (id->record != nullptr)
-		inquire(id, on_answer);
+		ask_for_certificate(id, on_answer);
 	else
 		use_token(id, &why);
 }
@@ -367,7 +372,7 @@ static void read_mounted(struct kube_identity *id)
 static void begin_round(uv_timer_t *timer)
 {
 	struct kube_identity *id = timer->data;
-	id->hurry_ms = grow(id->was_hurried ? id->hurry_ms : 0);
+	id->hurry_ms = next_backoff_ms(id->was_hurried ? id->hurry_ms : 0);
 	id->was_hurried = false;
 	id->is_running = true;
 	if (id->config.join_dir == nullptr) {
@@ -381,24 +386,21 @@ static void begin_round(uv_timer_t *timer)
 int kube_identity_create(const struct kube_identity_config *config, struct kube_identity **ret_identity,
                          struct error *err)
 {
-	struct kube_identity *id = memory_array(1, sizeof *id);
+	SCOPED_MEMORY struct kube_identity *id = memory_array(1, sizeof *id);
 	if (id == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	id->config = *config;
 	if (config->join_dir == nullptr) {
 		id->managers = config->managers;
 		credentials_finish_replacing(config->tls_dir);
-	}
-	const int code = config->join_dir != nullptr ? kube_secret_read(config->join_dir, &id->mounted, err)
-	                                             : credentials_load(config->tls_dir, &id->credentials, err);
-	if (code != 0) {
-		memory_free(id);
-		return code;
+		TRY(credentials_load(config->tls_dir, &id->credentials, err));
+	} else {
+		TRY(kube_secret_read(config->join_dir, &id->mounted, err));
 	}
 	uv_timer_init(kube_client_loop(config->client), &id->timer);
 	id->timer.data = id;
 	uv_timer_start(&id->timer, begin_round, 0, 0);
-	*ret_identity = id;
+	*ret_identity = TAKE(id);
 	return 0;
 }
 

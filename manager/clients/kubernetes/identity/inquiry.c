@@ -11,7 +11,8 @@ void kube_inquiry_cancel(struct kube_inquiry *q)
 	q->conn = nullptr;
 }
 
-// A refusal says more than the silence of another manager.
+// Stores the failure, unless an earlier manager has refused the request. A refusal says more than the silence of
+// another manager.
 static void note_failure(struct kube_inquiry *q, const struct error *why)
 {
 	if (q->failure.code != ERR_DENIED && q->failure.code != ERR_NOT_FOUND)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/tls/base64.h"
 
 static json_t *decode_keys(const json_t *secret, const char *const *keys, size_t n)
@@ -12,10 +13,9 @@ static json_t *decode_keys(const json_t *secret, const char *const *keys, size_t
 	for (size_t i = 0; i < n; i++) {
 		const char *encoded = kube_record_text(json_object_get(secret, "data"), keys[i]);
 		const size_t size = strlen(encoded) + 1;
-		char *text = memory_array(size, 1);
+		SCOPED_MEMORY char *text = memory_array(size, 1);
 		if (text != nullptr && text_copy(text, size, encoded) && base64_decode(text) && text[0] != '\0')
 			json_object_set_new(record, keys[i], json_string(text));
-		memory_free(text);
 	}
 	return record;
 }
@@ -30,7 +30,7 @@ json_t *kube_record_decode(const json_t *secret)
 bool kube_record_read_token(const json_t *secret, struct token_text *token, struct kube_managers *managers)
 {
 	static const char *const keys[] = { KUBE_SECRET_CONTROLLER_TOKEN, KUBE_IDENTITY_TOKEN_MANAGERS };
-	json_t *texts = decode_keys(secret, keys, countof(keys));
+	json_auto_t *texts = decode_keys(secret, keys, countof(keys));
 	struct token_text offered;
 	struct kube_managers listed = {};
 	const bool has_token = token_text_parse(kube_record_text(texts, keys[0]), &offered, &(struct error){}) == 0 &&
@@ -39,7 +39,6 @@ bool kube_record_read_token(const json_t *secret, struct token_text *token, stru
 		*token = offered;
 		*managers = listed;
 	}
-	json_decref(texts);
 	return has_token;
 }
 

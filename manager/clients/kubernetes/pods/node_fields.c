@@ -1,5 +1,6 @@
 #include "manager/clients/kubernetes/pods/node_fields.h"
 
+#include "common/base/scope.h"
 #include "manager/clients/kubernetes/decode/selector.h"
 
 enum { GUEST_BGP_PORT = 7409 }; // BIRD cannot do without a listener
@@ -7,8 +8,8 @@ enum { GUEST_BGP_PORT = 7409 }; // BIRD cannot do without a listener
 static int match_peer(json_t *peer, const json_t *node, bool *ret_matches, struct error *err)
 {
 	struct json_reader r;
-	struct kube_selectors selectors;
-	struct kube_labels labels;
+	SCOPED(kube_selectors_fini) struct kube_selectors selectors = {};
+	SCOPED(kube_labels_fini) struct kube_labels labels = {};
 	json_reader_init(&r, peer, "bgp.peers[].", err);
 	kube_selectors_read(&r, "nodeSelectors", &selectors);
 	if (kube_labels_decode(node, &labels) != 0)
@@ -16,8 +17,6 @@ static int match_peer(json_t *peer, const json_t *node, bool *ret_matches, struc
 	if (err->code == 0 && selectors.n > 0 && node == nullptr)
 		error_set(err, ERR_NOT_FOUND, "the pod of ananta-manager has not written the node's labels yet");
 	*ret_matches = kube_selectors_match(&selectors, &labels);
-	kube_selectors_fini(&selectors);
-	kube_labels_fini(&labels);
 	return err->code;
 }
 
@@ -27,8 +26,7 @@ int kube_fields_adapt_to_node(json_t *fields, const json_t *node, struct error *
 	json_t *peers = json_object_get(bgp, "peers");
 	for (size_t i = json_array_size(peers); i-- > 0;) {
 		bool matches;
-		if (match_peer(json_array_get(peers, i), node, &matches, err) != 0)
-			return err->code;
+		TRY(match_peer(json_array_get(peers, i), node, &matches, err));
 		json_object_del(json_array_get(peers, i), "nodeSelectors");
 		if (matches)
 			continue;

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/clock.h"
 #include "common/io/json/json_reader.h"
@@ -57,7 +58,8 @@ struct runner {
 	bool is_notified; // of changes in the file's directory, by SIGIO
 };
 
-// If the lock was deleted, so may its directory be. Only a new container can mount that again.
+// Waits up to `ms` for one of the signals, and returns its number. The runner also stops if the lock file was deleted,
+// because the file's directory may be gone too, and only a new container can mount that again.
 static int await_signal(struct runner *r, const sigset_t *signals, long ms)
 {
 	const int number = sigtimedwait(signals, nullptr, &(struct timespec){ ms / 1000, ms % 1000 * 1000000 });
@@ -72,7 +74,8 @@ static void pause_for(struct runner *r, long ms)
 	(void)await_signal(r, &r->signals, ms);
 }
 
-// It also returns after a while, since no notice comes if the lock is deleted or the directory cannot be watched.
+// Waits for a signal or a change in the directory. The wait is limited, since no notice comes if the lock is deleted or
+// the directory cannot be watched.
 static void await_change(struct runner *r)
 {
 	sigset_t signals = r->signals;
@@ -81,7 +84,8 @@ static void await_change(struct runner *r)
 		pause_for(r, SETTLE_MS);
 }
 
-// Unlike inotify, this has no limit that other pods could use up. The descriptor stays open.
+// Requests SIGIO for changes in the file's directory. Unlike inotify, F_NOTIFY has no limit that other pods could use
+// up. The descriptor stays open.
 static bool watch_directory(const char *file)
 {
 	char path[PATH_MAX];
@@ -107,25 +111,24 @@ static bool is_unchanged(const struct runner *r, const struct stat *before)
 	return stat(r->file, &now) == 0 && is_same_version(&now, before);
 }
 
-// Returns whether the fields have changed. They stay after a failure.
+// Adapts the fields to the node's labels, and returns true if they have changed. After a failure, the old fields stay.
 static bool adapt_fields(struct runner *r)
 {
 	struct error err = {};
-	json_t *node = json_load_file(r->node_file, 0, nullptr);
-	json_t *fields = json_deep_copy(r->given);
-	if (kube_fields_adapt_to_node(fields, node, &err) != 0)
+	json_auto_t *node = json_load_file(r->node_file, 0, nullptr);
+	json_auto_t *fields = json_deep_copy(r->given);
+	if (kube_fields_adapt_to_node(fields, node, &err) != 0) {
 		log_warn("peers-unknown", "text=\"%s\"", err.text);
-	const bool differs = err.code == 0 && fields != nullptr && !json_equal(fields, r->fields);
-	if (differs) {
-		json_decref(r->fields);
-		r->fields = json_incref(fields);
+		return false;
 	}
-	json_decref(fields);
-	json_decref(node);
-	return differs;
+	if (fields == nullptr || json_equal(fields, r->fields))
+		return false;
+	json_decref(r->fields);
+	r->fields = TAKE(fields);
+	return true;
 }
 
-// Likewise.
+// Adapts the fields again if the node's file is new. Returns true if they have changed.
 static bool follow_node(struct runner *r)
 {
 	struct stat now;
@@ -135,7 +138,8 @@ static bool follow_node(struct runner *r)
 	return adapt_fields(r);
 }
 
-// BIRD runs while its file exists, and a mux without peers would leave that alone.
+// Deletes BIRD's file if this node has no peers. BIRD runs while its file exists, and a mux without peers would leave
+// the file alone.
 static void stop_unused_bird(const struct runner *r)
 {
 	const char *file = json_string_value(json_object_get(json_object_get(r->given, "bgp"), "file"));
@@ -151,7 +155,7 @@ static bool has_successor(const struct runner *r)
 	return false;
 }
 
-// False: the pod ends first.
+// Waits until this pod holds the lock and may start the program. Returns false if the pod ends first.
 static bool await_lock(struct runner *r)
 {
 	while (!r->is_stopping) {
@@ -183,26 +187,23 @@ static bool await_lock(struct runner *r)
 
 static int write_copy(const struct runner *r, struct error *err)
 {
-	json_t *config;
-	if (json_read_file(r->file, LIMIT_CONFIG_FILE_BYTES, &config, err) != 0)
-		return err->code;
+	json_auto_t *config = nullptr;
+	TRY(json_read_file(r->file, LIMIT_CONFIG_FILE_BYTES, &config, err));
 	json_object_update_recursive(config, r->fields);
 	const int fd = open(r->copy, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	const int code = fd >= 0 && json_dumpfd(config, fd, JSON_INDENT(2)) == 0
-	                     ? 0
-	                     : error_set(err, ERR_IO, "%s: %s", r->copy, strerror(errno));
-	if (fd >= 0)
-		close(fd);
-	json_decref(config);
-	return code;
+	if (fd < 0)
+		return error_set(err, ERR_IO, "%s: %s", r->copy, strerror(errno));
+	const bool is_written = json_dumpfd(config, fd, JSON_INDENT(2)) == 0;
+	const bool is_closed = close(fd) == 0;
+	return is_written && is_closed ? 0 : error_set(err, ERR_IO, "%s: %s", r->copy, strerror(errno));
 }
 
 static int start_program(const struct runner *r, pid_t *ret_pid, struct error *err)
 {
 	posix_spawnattr_t attributes;
 	sigset_t none;
-	if (r->fields != nullptr && write_copy(r, err) != 0)
-		return err->code;
+	if (r->fields != nullptr)
+		TRY(write_copy(r, err));
 	stop_unused_bird(r);
 	sigemptyset(&none);
 	posix_spawnattr_init(&attributes);
@@ -213,7 +214,8 @@ static int start_program(const struct runner *r, pid_t *ret_pid, struct error *e
 	return number == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", r->argv[0], strerror(number));
 }
 
-// Returns the program's exit code, or -1 if it was told to stop. As a container's first process, it also reaps orphans.
+// Returns the program's exit code, or -1 if the runner has told the program to stop. As a container's first process,
+// the runner also reaps orphans.
 static int await_end(struct runner *r, pid_t program, const struct stat *file)
 {
 	bool is_signalled = false;

@@ -7,6 +7,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/input_file.h"
 
 #define SPACES " \t\r\n"
@@ -43,7 +44,8 @@ const char *kube_managers_format(const struct kube_managers *managers, char *buf
 	return buf;
 }
 
-// Into VALUE_BYTES, without white space around it. A missing or empty key is "".
+// Reads a key of the mounted Secret into `value`, which has VALUE_BYTES, without the white space around it. A missing
+// or empty key gives "".
 static int read_value(const char *dir, const char *key, char *value, struct error *err)
 {
 	char path[PATH_MAX];
@@ -65,9 +67,9 @@ static int read_value(const char *dir, const char *key, char *value, struct erro
 
 static int read_required(const char *dir, const char *key, char *value, struct error *err)
 {
-	const int code = read_value(dir, key, value, err);
-	if (code != 0 || value[0] != '\0')
-		return code;
+	TRY(read_value(dir, key, value, err));
+	if (value[0] != '\0')
+		return 0;
 	return error_set(err, ERR_INVALID,
 	                 "%s/%s: is missing or empty; mount the Secret that `anantactl kubernetes add%s` prints", dir, key,
 	                 strcmp(key, KUBE_SECRET_AGENT_TOKEN) == 0 ? " --nodes machines" : "");
@@ -77,17 +79,14 @@ int kube_secret_read(const char *dir, struct kube_secret *ret_secret, struct err
 {
 	char value[VALUE_BYTES];
 	struct kube_secret secret = {};
-	if (read_required(dir, "managers", value, err) != 0)
-		return ERR_INVALID;
+	TRY(read_required(dir, "managers", value, err));
 	if (kube_managers_parse(value, &secret.managers, err) != 0)
 		return error_prefix(err, "%s/managers: ", dir);
-	if (read_required(dir, "cluster", value, err) != 0)
-		return ERR_INVALID;
+	TRY(read_required(dir, "cluster", value, err));
 	if (token_check_tenant(value, err) != 0)
 		return error_prefix(err, "%s/cluster: ", dir);
 	text_copy(secret.cluster, sizeof secret.cluster, value);
-	if (read_value(dir, "pool", value, err) != 0)
-		return ERR_INVALID;
+	TRY(read_value(dir, "pool", value, err));
 	if (value[0] != '\0' && !text_is_name(value))
 		return error_set(err, ERR_INVALID, "%s/pool: must be 1 to 63 characters from A-Z a-z 0-9 . _ -", dir);
 	text_copy(secret.pool, sizeof secret.pool, value);
@@ -98,7 +97,6 @@ int kube_secret_read(const char *dir, struct kube_secret *ret_secret, struct err
 int kube_secret_read_token(const char *dir, const char *key, struct token_text *ret_token, struct error *err)
 {
 	char value[VALUE_BYTES];
-	if (read_required(dir, key, value, err) != 0)
-		return ERR_INVALID;
+	TRY(read_required(dir, key, value, err));
 	return token_text_parse(value, ret_token, err) != 0 ? error_prefix(err, "%s/%s: ", dir, key) : 0;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 enum { FIRST_BYTES = 4096, ITEMS_DEPTH = 2 };
 
@@ -30,7 +31,7 @@ static struct kube_piece *current_piece(struct kube_splitter *s)
 	return s->is_in_item ? &s->item : &s->outer;
 }
 
-static int keep(struct kube_splitter *s, const char *bytes, size_t n, struct error *err)
+static int append_unless_skipped(struct kube_splitter *s, const char *bytes, size_t n, struct error *err)
 {
 	return s->skipped_depth == 0 ? kube_text_append(&current_piece(s)->text, bytes, n, err) : 0;
 }
@@ -68,7 +69,7 @@ static int open_bracket(struct kube_splitter *s, char c, struct error *err)
 		current_piece(s)->text.n = 0;
 		current_piece(s)->n_values = 0;
 	}
-	const int code = keep(s, &c, 1, err);
+	const int code = append_unless_skipped(s, &c, 1, err);
 	s->depth++;
 	if (c == '[' && s->skipped_depth == 0) {
 		if (s->is_list && s->depth == ITEMS_DEPTH && follows_key(s, "\"items\""))
@@ -85,14 +86,14 @@ static int close_bracket(struct kube_splitter *s, char c, struct kube_split *spl
 		s->skipped_depth = 0;
 	s->depth--;
 	s->is_in_items &= s->depth >= ITEMS_DEPTH;
-	const int code = keep(s, &c, 1, err);
+	const int code = append_unless_skipped(s, &c, 1, err);
 	split->is_item = s->is_in_item && s->depth == ITEMS_DEPTH;
 	if (split->is_item || s->depth == 0)
 		split->object = &current_piece(s)->text;
 	if (code != 0 || !split->is_item)
 		return code;
 	s->is_in_item = false;
-	return keep(s, "0", 1, err);
+	return append_unless_skipped(s, "0", 1, err);
 }
 
 static int read_structure(struct kube_splitter *s, char c, struct kube_split *split, struct error *err)
@@ -108,8 +109,9 @@ static int read_structure(struct kube_splitter *s, char c, struct kube_split *sp
 	s->is_in_string = c == '"';
 	if (c == '"' || c == ',') // a comma ends the reach of a key
 		s->string_at = current_piece(s)->text.n;
-	const int code = c == ',' ? count_value(s, err) : 0;
-	return code != 0 ? code : keep(s, &c, 1, err);
+	if (c == ',')
+		TRY(count_value(s, err));
+	return append_unless_skipped(s, &c, 1, err);
 }
 
 int kube_splitter_read(struct kube_splitter *s, const char *bytes, size_t n, struct kube_split *ret_split,
@@ -119,9 +121,7 @@ int kube_splitter_read(struct kube_splitter *s, const char *bytes, size_t n, str
 	while (split.n_read < n && split.object == nullptr) {
 		const char *at = bytes + split.n_read;
 		const size_t n_string = scan_string(s, at, n - split.n_read);
-		const int code = n_string > 0 ? keep(s, at, n_string, err) : read_structure(s, *at, &split, err);
-		if (code != 0)
-			return code;
+		TRY(n_string > 0 ? append_unless_skipped(s, at, n_string, err) : read_structure(s, *at, &split, err));
 		split.n_read += n_string > 0 ? n_string : 1;
 	}
 	*ret_split = split;
