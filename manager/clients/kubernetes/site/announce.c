@@ -4,6 +4,7 @@
 // until the values say something. While nothing changes, a round sends no request.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/decode/announce.h"
@@ -46,7 +47,7 @@ int site_resolve_advertisements(const struct site_round *r, struct pool *pool, s
 	return 0;
 }
 
-// Logs it only in the first round in which it holds.
+// Logs a warning, but only in the first of the rounds in which it applies.
 static void warn_once(struct review *v, const char *kind, const char *name, const char *cause)
 {
 	char text[2 * ERROR_TEXT_BYTES];
@@ -88,8 +89,7 @@ static int put_advertisements(struct review *v, const struct pool *old, const st
 	next.advertisements = wanted->advertisements;
 	next.revision++;
 	if (!fields_equal(&pool_announce_record, old, &next)) {
-		if (site_put_pool(v->round, &next, err) != 0)
-			return err->code;
+		TRY(site_put_pool(v->round, &next, err));
 		log_info("pool-announced", "pool=%s advertisements=%u", old->name, next.n_advertisements);
 	}
 	if (source != nullptr)
@@ -119,22 +119,22 @@ static int follow_entries(struct review *v, const struct pool *old, struct error
 	return error_prefix(err, "the managers refuse the pool %s: ", old->name);
 }
 
-// The record comes first. If it failed afterwards, the advertisement would pass for an operator's.
+// Announces the pool on the segment. The record is saved first: if saving failed afterwards, the advertisement would
+// pass for an operator's.
 static int put_on_segment(struct review *v, const struct pool *old, const struct pool *wanted, struct error *err)
 {
 	struct site_round *r = v->round;
 	if (json_object_get(v->sources, old->name) == nullptr) {
-		json_t *note = json_pack("{s:{s:s}}", "announced", old->name, BY_SUBNET);
+		json_auto_t *note = json_pack("{s:{s:s}}", "announced", old->name, BY_SUBNET);
 		json_object_update_recursive(r->record, note);
-		json_decref(note);
 		json_object_set_new(v->sources, old->name, json_string(BY_SUBNET));
-		if (site_save_record(r, err) != 0)
-			return err->code;
+		TRY(site_save_record(r, err));
 	}
 	return put_advertisements(v, old, wanted, BY_SUBNET, err);
 }
 
-// For a pool of which the values say nothing. That never makes the pod unready.
+// Chooses the advertisements of a pool from the muxes' subnets, if the values give none. A failure here never makes the
+// pod unready.
 static void follow_subnets(struct review *v, const struct pool *old)
 {
 	const struct site_round *r = v->round;
@@ -205,8 +205,7 @@ static int save_sources(struct site_round *r, json_t *sources, struct error *err
 
 int site_announce_pools(struct site_round *r, struct error *err)
 {
-	if (site_refresh_pools(r, err) != 0)
-		return err->code;
+	TRY(site_refresh_pools(r, err));
 	struct review v = { .round = r, .sources = json_object(), .warnings = json_object() };
 	review_pools(&v, err);
 	warn_of_missing_muxes(&v);

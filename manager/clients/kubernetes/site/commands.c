@@ -1,7 +1,7 @@
 // The changes of a round: anantactl's commands, and the record.
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/child.h"
 #include "common/io/os/log.h"
 #include "manager/clients/kubernetes/api/answer.h"
@@ -34,19 +34,19 @@ static int run_anantactl(const char *const *options, const char *const *words, j
 			return error_set(err, ERR_LIMIT, "anantactl %s: too many arguments", words[0]);
 		argv[n++] = *word;
 	}
-	int code = child_run(argv, OUTPUT_BYTES, COMMAND_MS, &out, err);
-	json_t *output = code == 0 ? json_loads(out.text, 0, nullptr) : nullptr;
-	memory_free(out.text);
+	const int code = child_run(argv, OUTPUT_BYTES, COMMAND_MS, &out, err);
+	SCOPED_MEMORY char *text = out.text;
+	if (code != 0)
+		return code;
+	json_auto_t *output = json_loads(text, 0, nullptr);
 	const json_t *warnings = json_object_get(output, "warnings");
 	for (size_t i = 0; json_is_string(json_array_get(warnings, i)); i++)
 		log_warn("site-warning", "text=\"%s\"", json_string_value(json_array_get(warnings, i)));
-	if (code == 0 && out.status != 0)
-		code = describe_failure(words[0], output, out.complaint, err);
-	if (code == 0 && ret_output != nullptr)
-		*ret_output = output;
-	else
-		json_decref(output);
-	return code;
+	if (out.status != 0)
+		return describe_failure(words[0], output, out.complaint, err);
+	if (ret_output != nullptr)
+		*ret_output = TAKE(output);
+	return 0;
 }
 
 int site_run_locally(const char *const *words, json_t **ret_output, struct error *err)
@@ -72,10 +72,8 @@ static json_t *make_report_removals(const struct site_round *r)
 
 bool site_has_reports(const struct site_round *r)
 {
-	json_t *removals = make_report_removals(r);
-	const bool has_any = json_object_size(removals) > 0;
-	json_decref(removals);
-	return has_any;
+	json_auto_t *removals = make_report_removals(r);
+	return json_object_size(removals) > 0;
 }
 
 int site_save_report(const struct site_round *r, bool lacks_data, struct error *err)
@@ -97,9 +95,8 @@ int site_save_record(struct site_round *r, struct error *err)
 	                          kube_answer_metadata(r->secret, "resourceVersion"), "stringData", SITE_KEY, text, "data",
 	                          make_report_removals(r));
 	free(text);
-	if (kube_blocking_request(api, "PATCH", patch, &written, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
-	                          api->namespace) != 0)
-		return err->code;
+	TRY(kube_blocking_request(api, "PATCH", patch, &written, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
+	                          api->namespace));
 	json_decref(r->secret);
 	r->secret = written;
 	return 0;

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/io/os/pod.h"
+#include "common/io/os/scoped.h"
 #include "manager/clients/kubernetes/site/round.h"
 
 #define DATA_DIR "/var/lib/ananta"
@@ -38,15 +39,14 @@ void site_keep_file(const char *name, const json_t *content)
 {
 	char path[sizeof SITE_FILES + NAME_BYTES];
 	text_format(path, sizeof path, SITE_FILES "/%s", name);
-	json_t *present = json_load_file(path, 0, nullptr);
-	char *text = json_equal(present, content) ? nullptr : json_dumps(content, 0);
+	json_auto_t *present = json_load_file(path, 0, nullptr);
+	SCOPED_PTR(free) char *text = json_equal(present, content) ? nullptr : json_dumps(content, 0);
 	if (text != nullptr)
 		(void)!credentials_write_text(SITE_FILES, name, text, false, &(struct error){});
-	free(text);
-	json_decref(present);
 }
 
-// Other containers hold the locks, and have mounts on the upper directories.
+// Removes one leftover for nftw. The locks and the upper directories stay, because other containers hold those locks
+// and have mounts on those directories.
 static int remove_leftover(const char *path, const struct stat *info, int type, struct FTW *where)
 {
 	if (strstr(path, SITE_FILES "/authority/") == path) // `init` takes over a CA that the owner has put there

@@ -1,10 +1,10 @@
 // A site whose id ends in "/guest" leaves the ports 8443 and 179 to other software. Every new site does, but one that
 // began before 0.6.0, or with an earlier behaviour, has stored a plain id and keeps those ports.
 //
-// Both the Secret and each node's files have it, and Helm's state plays no part.
+// Both the Secret and each node's files have the id, and Helm's state plays no part.
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/pod.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/site/round.h"
@@ -24,13 +24,12 @@ static bool site_is_guest(const struct site_round *r)
 
 const char *site_id_suffix(const struct site_round *r)
 {
-	char *mark;
+	SCOPED_MEMORY char *mark = nullptr;
 	if (r->facts.is_claimed)
 		return site_is_guest(r) ? GUEST_SUFFIX : "";
 	if (site_read_mark(&mark, &(struct error){}) != 0)
 		return "";
 	const bool keeps_ports = mark != nullptr && !is_guest(mark);
-	memory_free(mark);
 	return keeps_ports ? "" : GUEST_SUFFIX;
 }
 
@@ -50,7 +49,6 @@ void site_describe_node(const struct site_round *r)
 	json_t *labels = json_object();
 	for (uint32_t i = 0; i < r->own.labels.n; i++)
 		json_object_set_new(labels, r->own.labels.items[i].key, json_string(r->own.labels.items[i].value));
-	json_t *node = json_pack("{s:{s:o}, s:b}", "metadata", "labels", labels, "guest", site_is_guest(r));
+	json_auto_t *node = json_pack("{s:{s:o}, s:b}", "metadata", "labels", labels, "guest", site_is_guest(r));
 	site_keep_file(POD_NODE_FILE, node);
-	json_decref(node);
 }

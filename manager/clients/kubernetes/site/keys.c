@@ -1,7 +1,7 @@
 // The keys that all nodes can read in the Secrets: they last for days, and end when a node leaves.
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
@@ -42,7 +42,7 @@ void site_renew_root(const struct site_round *r)
 	struct identity roots[SERVER_ROOT_IDENTITIES];
 	(void)server_root_identities(r->own.name, roots);
 	struct error err = {};
-	json_t *context = nullptr;
+	json_auto_t *context = nullptr;
 	int code = site_run_locally(SITE_WORDS("context", "create", roots[0].name, "--days", "3650"), &context, &err);
 	if (code == 0)
 		code = credentials_write_text(SITE_ROOTS_TLS, "ca.crt", kube_answer_text(context, "ca.crt"), false, &err);
@@ -51,12 +51,12 @@ void site_renew_root(const struct site_round *r)
 		                                 kube_answer_text(context, "tls.key"), &err);
 	if (code != 0)
 		log_warn("site-warning", "text=\"%s\"", err.text);
-	json_decref(context);
 }
 
 // ---- the context and the token ----
 
-// Returns the last second in which a departed node may have read the Secrets, as far as that has come.
+// Returns the last second in which a departed node may have read the Secrets. Until its accounts have surely ended,
+// this is the second of its departure.
 static uint64_t last_access_s(const json_t *departure)
 {
 	const uint64_t left_s = (uint64_t)json_integer_value(departure);
@@ -70,11 +70,9 @@ static uint64_t published_s(const struct site_round *r)
 
 static bool has_present_cas(const json_t *context)
 {
-	char *text = nullptr;
-	const bool is_same = credentials_read_text(SITE_FILES "/manager-tls", "ca.crt", &text, &(struct error){}) == 0 &&
-	                     strcmp(text, kube_answer_text(context, "ca.crt")) == 0;
-	memory_free(text);
-	return is_same;
+	SCOPED_MEMORY char *text = nullptr;
+	return credentials_read_text(SITE_FILES "/manager-tls", "ca.crt", &text, &(struct error){}) == 0 &&
+	       strcmp(text, kube_answer_text(context, "ca.crt")) == 0;
 }
 
 // The record may come from a backup, or hold a context that lasts a year, as 0.4.0 stored it.
@@ -95,7 +93,8 @@ static bool needs_new_context(const struct site_round *r)
 	       !standing_covers(status, now_s() - PKI_SKEW_S, "");
 }
 
-// A recovery writes the record's list, but leaves the context to the new leader.
+// Returns true if both the record's list and its context name exactly these managers. A recovery writes the list, but
+// leaves the context to the new leader.
 static bool are_published(const struct site_round *r, const struct kube_managers *managers, const char *list)
 {
 	const json_t *listed = json_object_get(json_object_get(r->record, "context"), "managers");
@@ -118,10 +117,8 @@ int site_publish_context(struct site_round *r, struct error *err)
 		kube_managers_add(&managers, leader->replicas[i].api);
 	if (are_published(r, &managers, kube_managers_format(&managers, list)) && !needs_new_context(r))
 		return site_has_reports(r) ? site_save_record(r, err) : 0;
-	if (check_clock(r, err) != 0)
-		return err->code;
-	if (site_run_locally(SITE_WORDS("context", "create", POD_SITE_OPERATOR, "--days", "2"), &context, err) != 0)
-		return err->code;
+	TRY(check_clock(r, err));
+	TRY(site_run_locally(SITE_WORDS("context", "create", POD_SITE_OPERATOR, "--days", "2"), &context, err));
 	json_t *addresses = json_array();
 	for (uint32_t i = 0; i < managers.n; i++)
 		json_array_append_new(addresses, json_string(managers.items[i]));
@@ -135,18 +132,16 @@ int site_publish_context(struct site_round *r, struct error *err)
 static int check_stamp(struct kube_blocking *api, const char *name, const char *stamp, bool *is_fresh,
                        struct error *err)
 {
-	json_t *secret;
-	if (kube_blocking_request(api, "GET", nullptr, &secret, err, "/api/v1/namespaces/%s/secrets/%s", api->namespace,
-	                          name) != 0)
-		return err->code;
+	json_auto_t *secret = nullptr;
+	TRY(kube_blocking_request(api, "GET", nullptr, &secret, err, "/api/v1/namespaces/%s/secrets/%s", api->namespace,
+	                          name));
 	const json_t *annotations = json_object_get(json_object_get(secret, "metadata"), "annotations");
 	*is_fresh &= strcmp(kube_answer_text(annotations, STAMP), stamp) == 0 &&
 	             json_object_get(json_object_get(secret, "data"), KUBE_SECRET_CONTROLLER_TOKEN) != nullptr;
-	json_decref(secret);
 	return 0;
 }
 
-// Frees `data`.
+// Writes `data` and the stamp into a Secret. Takes ownership of `data`.
 static int write_stamped(struct kube_blocking *api, const char *name, const char *stamp, json_t *data,
                          struct error *err)
 {
@@ -163,25 +158,21 @@ int site_publish_token(struct site_round *r, struct error *err)
 	char stamp[2 * NAME_BYTES];
 	const char *pool = kube_answer_text(r->values, "pool");
 	bool is_fresh = true;
-	json_t *secret;
+	json_auto_t *secret = nullptr;
 	text_format(stamp, sizeof stamp, "%lld %s", json_integer_value(json_object_get(r->record, "published")), pool);
-	if (check_stamp(api, KUBE_SECRET_NAME, stamp, &is_fresh, err) != 0 ||
-	    check_stamp(api, KUBE_IDENTITY_SECRET, stamp, &is_fresh, err) != 0 || is_fresh)
-		return err->code;
-	if (site_save_record(r, err) != 0) // this fails if the node was fenced in the middle of its round
-		return err->code;
-	if (site_run(r, SITE_WORDS("kubernetes", "add", SITE_TENANT, "--pool", pool, "--nodes", "vms", "--ttl", "2d"),
-	             &secret, err) != 0)
-		return err->code;
+	TRY(check_stamp(api, KUBE_SECRET_NAME, stamp, &is_fresh, err));
+	TRY(check_stamp(api, KUBE_IDENTITY_SECRET, stamp, &is_fresh, err));
+	if (is_fresh)
+		return 0;
+	TRY(site_save_record(r, err)); // this fails if the node was fenced in the middle of its round
+	TRY(site_run(r, SITE_WORDS("kubernetes", "add", SITE_TENANT, "--pool", pool, "--nodes", "vms", "--ttl", "2d"),
+	             &secret, err));
 	json_t *data = json_object_get(secret, "stringData");
 	json_t *copy =
 		json_pack("{s:s, s:s}", KUBE_SECRET_CONTROLLER_TOKEN, kube_answer_text(data, KUBE_SECRET_CONTROLLER_TOKEN),
 	              KUBE_IDENTITY_TOKEN_MANAGERS, kube_answer_text(data, "managers"));
-	int code = write_stamped(api, KUBE_IDENTITY_SECRET, stamp, copy, err);
-	if (code == 0)
-		code = write_stamped(api, KUBE_SECRET_NAME, stamp, json_incref(data), err);
-	json_decref(secret);
-	return code;
+	TRY(write_stamped(api, KUBE_IDENTITY_SECRET, stamp, copy, err));
+	return write_stamped(api, KUBE_SECRET_NAME, stamp, json_incref(data), err);
 }
 
 // ---- nodes that have left ----
@@ -190,11 +181,9 @@ int site_note_departure(struct site_round *r, const char *name, struct error *er
 {
 	if (json_object_get(json_object_get(r->record, "departed"), name) != nullptr)
 		return 0;
-	if (check_clock(r, err) != 0)
-		return err->code;
-	json_t *note = json_pack("{s:{s:I}}", "departed", name, (json_int_t)now_s());
+	TRY(check_clock(r, err));
+	json_auto_t *note = json_pack("{s:{s:I}}", "departed", name, (json_int_t)now_s());
 	json_object_update_recursive(r->record, note);
-	json_decref(note);
 	return site_save_record(r, err);
 }
 
@@ -210,18 +199,18 @@ static int cut_off(const struct site_round *r, struct identity who, uint64_t fro
 	return client_command(r->client, &(struct change_list){ 1, 1, &put }, &(uint64_t){ 0 }, err);
 }
 
-// anantactl dates its certificates back, while the managers date the controller's after the cut-off.
+// Cuts off the certificates that a departed node may hold. The cut-offs differ, because anantactl dates its
+// certificates back, while the managers date the controller's certificate after the cut-off.
 static int end_keys(const struct site_round *r, const char *node, const json_t *departure, uint64_t until_s,
                     struct error *err)
 {
 	struct identity roots[SERVER_ROOT_IDENTITIES];
 	const uint32_t n_roots = server_root_identities(node, roots);
-	int code = cut_off(r, nodes_operator, until_s - PKI_SKEW_S, err);
-	if (code == 0)
-		code = cut_off(r, (struct identity){ .role = IDENTITY_TENANT, .name = SITE_TENANT }, until_s, err);
-	for (uint32_t i = 0; code == 0 && i < n_roots; i++)
-		code = cut_off(r, roots[i], (uint64_t)json_integer_value(departure) - PKI_SKEW_S, err);
-	return code;
+	TRY(cut_off(r, nodes_operator, until_s - PKI_SKEW_S, err));
+	TRY(cut_off(r, (struct identity){ .role = IDENTITY_TENANT, .name = SITE_TENANT }, until_s, err));
+	for (uint32_t i = 0; i < n_roots; i++)
+		TRY(cut_off(r, roots[i], (uint64_t)json_integer_value(departure) - PKI_SKEW_S, err));
+	return 0;
 }
 
 int site_end_departed_keys(struct site_round *r, struct error *err)
@@ -234,8 +223,7 @@ int site_end_departed_keys(struct site_round *r, struct error *err)
 		next = json_object_iter_next(departed, at);
 		if (published_s(r) <= until_s || (now_s() < published_s(r) + IMPORT_S && now_s() < until_s + ACCOUNT_S / 2))
 			continue;
-		if (end_keys(r, json_object_iter_key(at), departure, until_s, err) != 0)
-			return err->code;
+		TRY(end_keys(r, json_object_iter_key(at), departure, until_s, err));
 		if (until_s > (uint64_t)json_integer_value(departure))
 			json_object_del(departed, json_object_iter_key(at));
 	}

@@ -1,8 +1,9 @@
-// What the leader's node does for the whole site: it applies the chart's values, keeps the Secrets fresh, and removes
-// lost nodes.
+// The duties of the leader's node for the whole site: it applies the chart's values, keeps the Secrets fresh, and
+// removes lost nodes.
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "manager/clients/kubernetes/site/round.h"
@@ -15,20 +16,18 @@ static bool is_node(const struct site_round *r, const char *name)
 	return false;
 }
 
-// `server remove` refuses a server that still runs. That passes when its pods have ended, so it is not a fault of the
-// site.
+// Removes the servers whose Nodes were deleted. `server remove` refuses a server that still runs. Such a refusal ends
+// with the server's pods, so it is not a fault of the site.
 static int remove_deleted_nodes(struct site_round *r, struct error *err)
 {
-	if (client_query_more(r->client, query_name(OBJECT_DIP, QUERY_TENANT, SITE_TENANT, WITH_POLICY | WITH_HOST),
-	                      &r->state, err) != 0)
-		return err->code;
+	TRY(client_query_more(r->client, query_name(OBJECT_DIP, QUERY_TENANT, SITE_TENANT, WITH_POLICY | WITH_HOST),
+	                      &r->state, err));
 	for (uint32_t i = 0; i < r->state.hosts.n; i++) {
 		const struct node_info *host = store_host(&r->state, i);
 		struct error refusal = {};
 		if (is_node(r, host->name) || strcmp(store_owner(&r->state, &host->addr), SITE_TENANT) != 0)
 			continue;
-		if (site_note_departure(r, host->name, err) != 0)
-			return err->code;
+		TRY(site_note_departure(r, host->name, err));
 		if (site_run(r, SITE_WORDS("server", "remove", host->name), nullptr, &refusal) == 0)
 			log_info("server-removed", "name=%s text=\"its Node was deleted\"", host->name);
 		else

@@ -11,7 +11,7 @@
 struct lease_reading site_read_lease(const struct site_round *r, const char *namespace, const char *name,
                                      char ret_holder[SITE_HOLDER_BYTES])
 {
-	json_t *lease;
+	json_auto_t *lease = nullptr;
 	ret_holder[0] = '\0';
 	if (kube_blocking_request(&r->process->api, "GET", nullptr, &lease, &(struct error){},
 	                          "/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s", namespace, name) != 0)
@@ -23,7 +23,6 @@ struct lease_reading site_read_lease(const struct site_round *r, const char *nam
 		.duration_ms = (uint32_t)json_integer_value(json_object_get(spec, "leaseDurationSeconds")) * 1000ULL,
 	};
 	text_copy(ret_holder, SITE_HOLDER_BYTES, kube_answer_text(spec, "holderIdentity"));
-	json_decref(lease);
 	return reading;
 }
 

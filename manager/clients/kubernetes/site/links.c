@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/clock.h"
 
@@ -61,7 +62,7 @@ static void on_close(struct conn *conn, const struct error *reason, void *user)
 	close_link(link, reason);
 }
 
-// ---- all of them ----
+// ---- all connections ----
 
 static struct site_link *find_link(struct site_links *l, const char *address)
 {
@@ -150,8 +151,8 @@ int site_links_ask(struct site_links *l, const char *tls_dir, struct cluster_vie
 	if (l->credentials != nullptr && strcmp(l->tls_dir, tls_dir) != 0)
 		site_links_close(l);
 	l->tls_dir = tls_dir;
-	if (l->credentials == nullptr && credentials_load(tls_dir, &l->credentials, err) != 0)
-		return err->code;
+	if (l->credentials == nullptr)
+		TRY(credentials_load(tls_dir, &l->credentials, err));
 	return cluster_view_complete(view, ask_managers, l, err);
 }
 
@@ -170,7 +171,7 @@ int site_links_follow(struct site_links *l, const char *leader, struct error *er
 	return client_create(&config, &l->client, err);
 }
 
-// It wakes once for all connections, which costs less than waking for each ping.
+// Wakes once for all connections, which costs less than waking for each ping.
 void site_links_wait(struct site_links *l, uint64_t ms)
 {
 	const uint32_t n_open = count_open(l);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/model/node_state.h"
 #include "manager/clients/kubernetes/site/round.h"
@@ -42,32 +43,29 @@ static int submit_step(const struct site_round *r, const struct site_mux *mux, e
 	return client_command(r->client, &(struct change_list){ 1, 1, &change }, &(uint64_t){ 0 }, err);
 }
 
-// The drains are read last, so that an operator's is not mistaken for the site's while a mux is slow to answer.
+// Reads the drains last, so that an operator's drain is not mistaken for the site's while a mux is slow to answer.
 static int fetch_facts(const struct site_round *r, struct node_list *reports, struct store *state, struct error *err)
 {
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
-	if (client_query(r->client, query_all(OBJECT_VIP, 0), state, err) != 0 ||
-	    client_query_more(r->client, query_all(OBJECT_POOL, 0), state, err) != 0 ||
-	    client_list_nodes(r->client, &which, reports, err) != 0)
-		return err->code;
+	TRY(client_query(r->client, query_all(OBJECT_VIP, 0), state, err));
+	TRY(client_query_more(r->client, query_all(OBJECT_POOL, 0), state, err));
+	TRY(client_list_nodes(r->client, &which, reports, err));
 	return client_query_more(r->client, query_all(OBJECT_MUX, 0), state, err);
 }
 
 static int review_muxes(const struct site_round *r, struct site_muxes *all, struct error *err)
 {
-	struct node_list reports = {};
-	struct store state = {};
-	int code = fetch_facts(r, &reports, &state, err);
-	struct site_muxes fresh = { &state, all->items, code == 0 ? state.muxes.n : 0 };
+	SCOPED(node_list_fini) struct node_list reports = {};
+	SCOPED(store_fini) struct store state = {};
+	TRY(fetch_facts(r, &reports, &state, err));
+	struct site_muxes fresh = { &state, all->items, state.muxes.n };
 	list_muxes(r, &reports, &fresh);
-	for (const struct site_mux *mux = fresh.items; code == 0 && mux < fresh.items + fresh.n; mux++) {
+	for (const struct site_mux *mux = fresh.items; mux < fresh.items + fresh.n; mux++) {
 		const enum site_mux_step step = site_mux_step(&fresh, mux);
 		if (step != SITE_MUX_STAYS)
-			code = submit_step(r, mux, step, err);
+			TRY(submit_step(r, mux, step, err));
 	}
-	node_list_fini(&reports);
-	store_fini(&state);
-	return code;
+	return 0;
 }
 
 // A failure is only logged: the next round tries again, and the site works meanwhile.

@@ -7,6 +7,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/json/json_reader.h"
 #include "common/io/os/pod.h"
+#include "common/io/os/scoped.h"
 #include "common/model/typed_addr.h"
 #include "common/tls/base64.h"
 #include "manager/config/config.h"
@@ -80,43 +81,40 @@ static int decode_node(const struct site_round *r, const json_t *object, struct 
 
 static int read_own_node(struct site_round *r, struct error *err)
 {
-	json_t *object;
-	if (kube_blocking_request(&r->process->api, "GET", nullptr, &object, err, "/api/v1/nodes/%s",
-	                          r->process->node_name) != 0)
-		return err->code;
-	const int code = decode_node(r, object, &r->own, err);
-	json_decref(object);
-	if (code == 0 && r->own.object->n_addresses == 0)
+	json_auto_t *object = nullptr;
+	TRY(kube_blocking_request(&r->process->api, "GET", nullptr, &object, err, "/api/v1/nodes/%s",
+	                          r->process->node_name));
+	TRY(decode_node(r, object, &r->own, err));
+	if (r->own.object->n_addresses == 0)
 		return error_set(err, ERR_NOT_FOUND, "the Node %s has no address yet", r->process->node_name);
-	return code;
+	return 0;
 }
 
 // A Node that gets none of the pods counts as deleted.
 static int read_all_nodes(struct site_round *r, struct error *err)
 {
-	json_t *list;
-	if (kube_blocking_request(&r->process->api, "GET", nullptr, &list, err, "/api/v1/nodes?labelSelector=%s",
-	                          kube_answer_text(r->values, "nodes")) != 0)
-		return err->code;
+	json_auto_t *list = nullptr;
+	TRY(kube_blocking_request(&r->process->api, "GET", nullptr, &list, err, "/api/v1/nodes?labelSelector=%s",
+	                          kube_answer_text(r->values, "nodes")));
 	const json_t *items = json_object_get(list, "items");
 	r->nodes = memory_array(json_array_size(items) + 1, sizeof *r->nodes);
-	int code = r->nodes != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
-	for (; code == 0 && r->n_nodes < json_array_size(items); r->n_nodes++)
-		code = decode_node(r, json_array_get(items, r->n_nodes), &r->nodes[r->n_nodes], err);
-	json_decref(list);
-	return code;
+	if (r->nodes == nullptr)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (size_t i = 0; i < json_array_size(items); i++) {
+		r->n_nodes++; // site_round_fini must also free a node that is decoded only in part
+		TRY(decode_node(r, json_array_get(items, i), &r->nodes[i], err));
+	}
+	return 0;
 }
 
 static int read_values(struct site_round *r, struct error *err)
 {
 	struct kube_blocking *api = &r->process->api;
-	json_t *map;
-	if (kube_blocking_request(api, "GET", nullptr, &map, err, "/api/v1/namespaces/%s/configmaps/" SITE_OBJECT,
-	                          api->namespace) != 0)
-		return err->code;
+	json_auto_t *map = nullptr;
+	TRY(kube_blocking_request(api, "GET", nullptr, &map, err, "/api/v1/namespaces/%s/configmaps/" SITE_OBJECT,
+	                          api->namespace));
 	r->values = json_loads(kube_answer_text(json_object_get(map, "data"), SITE_KEY), 0, nullptr);
 	r->failover = json_loads(kube_answer_text(json_object_get(map, "data"), "failover.json"), 0, nullptr);
-	json_decref(map);
 	const json_int_t lost_after_s = json_integer_value(json_object_get(r->values, "lost_after_s"));
 	if (lost_after_s <= 0)
 		return error_set(err, ERR_INVALID, "the ConfigMap " SITE_OBJECT " is damaged; `helm upgrade` restores it");
@@ -130,9 +128,8 @@ static int read_record(struct site_round *r, struct error *err)
 	struct kube_blocking *api = &r->process->api;
 	struct site_member_facts *f = &r->facts;
 	char text[FILE_BYTES_MAX];
-	if (kube_blocking_request(api, "GET", nullptr, &r->secret, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
-	                          api->namespace) != 0)
-		return err->code;
+	TRY(kube_blocking_request(api, "GET", nullptr, &r->secret, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
+	                          api->namespace));
 	if (text_copy(text, sizeof text, kube_answer_text(json_object_get(r->secret, "data"), SITE_KEY)) &&
 	    base64_decode(text))
 		r->record = json_loads(text, 0, nullptr);
@@ -149,11 +146,9 @@ static int read_record(struct site_round *r, struct error *err)
 static bool has_expired(const char *tls_dir)
 {
 	struct certificate c;
-	char *text = nullptr;
-	const bool is_over = credentials_read_text(tls_dir, "tls.crt", &text, &(struct error){}) == 0 &&
-	                     certificate_parse(text, &c, nullptr) == 0 && c.until_s <= clock_ms(CLOCK_REALTIME) / 1000;
-	memory_free(text);
-	return is_over;
+	SCOPED_MEMORY char *text = nullptr;
+	return credentials_read_text(tls_dir, "tls.crt", &text, &(struct error){}) == 0 &&
+	       certificate_parse(text, &c, nullptr) == 0 && c.until_s <= clock_ms(CLOCK_REALTIME) / 1000;
 }
 
 // A node without the site's mark is reset, so a mark that cannot be read must not count as missing.
@@ -169,13 +164,12 @@ static int read_files(struct site_round *r, struct error *err)
 {
 	struct site_member_facts *f = &r->facts;
 	struct ip_prefix address;
-	json_t *site;
-	char *mark = nullptr;
+	json_auto_t *site = nullptr;
+	SCOPED_MEMORY char *mark = nullptr;
 	f->has_files = access(SITE_FILES "/site.json", F_OK) == 0;
 	if (!f->has_files)
 		return 0;
-	if (json_read_file(SITE_FILES "/site.json", FILE_BYTES_MAX, &site, err) != 0)
-		return err->code;
+	TRY(json_read_file(SITE_FILES "/site.json", FILE_BYTES_MAX, &site, err));
 	const char *field = json_object_get(site, "address") != nullptr ? "address" : "address6";
 	f->has_moved = typed_prefix_parse_any(kube_answer_text(site, field), &address, nullptr) != 0 ||
 	               !has_address(&r->own, &address.addr) || strcmp(kube_answer_text(site, "name"), r->own.name) != 0;
@@ -186,8 +180,6 @@ static int read_files(struct site_round *r, struct error *err)
 	const int code = site_read_mark(&mark, err);
 	f->is_of_site = mark != nullptr && strcmp(mark, kube_answer_text(r->record, "id")) == 0;
 	r->has_expired = has_expired(SITE_FILES "/agent-tls") || has_expired(SITE_FILES "/mux-tls");
-	memory_free(mark);
-	json_decref(site);
 	return code;
 }
 
@@ -197,17 +189,12 @@ static int import_context(struct site_round *r, struct error *err)
 	if (context == nullptr || json_equal(context, r->process->imported))
 		return 0;
 	site_links_close(&r->process->links);
-	char *text = json_dumps(context, 0);
-	int code = credentials_write_text(SITE_SCRATCH, "context.json", text != nullptr ? text : "", true, err);
-	free(text);
-	if (code == 0)
-		code = site_run_locally(SITE_WORDS("context", "import", "--yes", "-f", SITE_SCRATCH "/context.json"), nullptr,
-		                        err);
-	if (code == 0) {
-		json_decref(r->process->imported);
-		r->process->imported = json_incref(context);
-	}
-	return code;
+	SCOPED_PTR(free) char *text = json_dumps(context, 0);
+	TRY(credentials_write_text(SITE_SCRATCH, "context.json", text != nullptr ? text : "", true, err));
+	TRY(site_run_locally(SITE_WORDS("context", "import", "--yes", "-f", SITE_SCRATCH "/context.json"), nullptr, err));
+	json_decref(r->process->imported);
+	r->process->imported = json_incref(context);
+	return 0;
 }
 
 // ---- the managers ----
@@ -220,7 +207,8 @@ static bool is_denied(const struct cluster_view *view)
 	return false;
 }
 
-// Root's certificate comes first: it lasts, and the leader needs it to renew the context.
+// Asks each manager for its view of the cluster. Root's certificate is preferred, because it lasts, and the leader
+// needs it to renew the context.
 static int ask_managers(struct site_round *r, struct error *err)
 {
 	char own[IP_ENDPOINT_TEXT_BYTES];
@@ -235,9 +223,8 @@ static int ask_managers(struct site_round *r, struct error *err)
 		memcpy(r->view.items[r->view.n].info.api, managers.items[r->view.n], ENDPOINT_TEXT_BYTES);
 	if (!is_root && !r->facts.is_published)
 		return 0;
-	if (site_links_ask(&r->process->links, r->tls_dir, &r->view, err) != 0)
-		return err->code;
-	// Its Node was deleted for a while, or the issuer is new.
+	TRY(site_links_ask(&r->process->links, r->tls_dir, &r->view, err));
+	// Root's certificate is refused if this Node was deleted for a while, or if the issuer is new.
 	if (cluster_view_leader(&r->view) == nullptr && is_root && is_denied(&r->view))
 		site_renew_root(r);
 	return 0;
@@ -301,14 +288,12 @@ static int ask_leader(struct site_round *r, struct error *err)
 	struct identity agent = { .role = IDENTITY_AGENT };
 	const char *name = r->own.name;
 	memcpy(agent.name, name, sizeof agent.name);
-	if (site_links_follow(&r->process->links, r->managers, err) != 0)
-		return err->code;
+	TRY(site_links_follow(&r->process->links, r->managers, err));
 	r->client = r->process->links.client;
-	if (client_query(r->client, query_name(OBJECT_HOST, QUERY_KEY, name, 0), &r->state, err) != 0 ||
-	    client_query_more(r->client, query_name(OBJECT_DIP, QUERY_HOST, name, WITH_POLICY), &r->state, err) != 0 ||
-	    client_query_more(r->client, query_all(OBJECT_MUX, 0), &r->state, err) != 0 ||
-	    client_query_more(r->client, query_all(OBJECT_STANDING, 0), &r->state, err) != 0)
-		return err->code;
+	TRY(client_query(r->client, query_name(OBJECT_HOST, QUERY_KEY, name, 0), &r->state, err));
+	TRY(client_query_more(r->client, query_name(OBJECT_DIP, QUERY_HOST, name, WITH_POLICY), &r->state, err));
+	TRY(client_query_more(r->client, query_all(OBJECT_MUX, 0), &r->state, err));
+	TRY(client_query_more(r->client, query_all(OBJECT_STANDING, 0), &r->state, err));
 	const struct node_info *host = store_lookup_host(&r->state, name);
 	const struct standing *standing = store_lookup_standing(&r->state, &agent);
 	f->has_host = host != nullptr;
@@ -322,7 +307,7 @@ static int ask_leader(struct site_round *r, struct error *err)
 	return 0;
 }
 
-// ---- all of it ----
+// ---- all facts ----
 
 // A round that has failed has seen nothing, so the waits begin again.
 static void measure_waits(struct site_round *r, bool has_failed)
@@ -346,16 +331,19 @@ static void measure_waits(struct site_round *r, bool has_failed)
 	f->unpublished_s = (now_ms - p->published_ms) / 1000;
 }
 
-static int gather(struct site_round *r, struct error *err)
+static int gather_facts(struct site_round *r, struct error *err)
 {
-	if (read_values(r, err) != 0 || read_own_node(r, err) != 0 || read_record(r, err) != 0 || read_files(r, err) != 0 ||
-	    import_context(r, err) != 0 || ask_managers(r, err) != 0)
-		return err->code;
+	TRY(read_values(r, err));
+	TRY(read_own_node(r, err));
+	TRY(read_record(r, err));
+	TRY(read_files(r, err));
+	TRY(import_context(r, err));
+	TRY(ask_managers(r, err));
 	r->facts.may_serve = r->own.may_serve;
 	r->facts.is_set_up = r->process->is_set_up;
 	count_managers(r);
-	if ((r->leads || site_may_take_over(&r->facts)) && read_all_nodes(r, err) != 0)
-		return err->code;
+	if (r->leads || site_may_take_over(&r->facts))
+		TRY(read_all_nodes(r, err));
 	count_other_nodes(r);
 	site_watch_kubelets(r);
 	return r->facts.has_leader ? ask_leader(r, err) : 0;
@@ -363,7 +351,7 @@ static int gather(struct site_round *r, struct error *err)
 
 int site_observe(struct site_round *r, struct error *err)
 {
-	const int code = gather(r, err);
+	const int code = gather_facts(r, err);
 	measure_waits(r, code != 0);
 	return code;
 }

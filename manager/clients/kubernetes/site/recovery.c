@@ -8,6 +8,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
+#include "common/io/os/scoped.h"
 #include "manager/config/config.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/site/round.h"
@@ -82,7 +83,7 @@ int site_lift_fences(struct site_round *r, struct error *err)
 	return after.n != before.n ? save_fence(r, &after, err) : 0;
 }
 
-// A full list drops its oldest addresses.
+// Adds the other managers to the record's fenced list. A full list drops its oldest addresses.
 static int fence_others(struct site_round *r, struct error *err)
 {
 	const char *own = site_own_manager(r);
@@ -111,40 +112,30 @@ static int pause_until(uint64_t until_ms, struct error *err)
 
 static int take_lock(const char *path, uint64_t until_ms, int *ret_fd, struct error *err)
 {
-	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	SCOPED_FD int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-	while (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-		if (pause_until(until_ms, err) != 0) {
-			close(fd);
-			return err->code;
-		}
-	}
-	*ret_fd = fd;
+	while (flock(fd, LOCK_EX | LOCK_NB) != 0)
+		TRY(pause_until(until_ms, err));
+	*ret_fd = fd_take(&fd);
 	return 0;
 }
 
-// A manager that leads a fenced history would delete the note. So this stops the manager first, as a new pod does.
+// Writes the note that makes the manager restart alone. A manager that leads a fenced history would delete the note, so
+// this function first stops the manager by taking its locks, as a new pod does.
 static int restart_alone(uint64_t until_ms, struct error *err)
 {
-	int next = -1;
-	int lock = -1;
-	if (take_lock(MANAGER_FILE POD_NEXT_SUFFIX, until_ms, &next, err) != 0)
-		return err->code;
-	int code = take_lock(MANAGER_FILE POD_LOCK_SUFFIX, until_ms, &lock, err);
-	if (code == 0) {
-		code = credentials_write_text(SITE_MANAGER_DATA, MANAGER_ALONE_NOTE, "\n", false, err);
-		close(lock);
-	}
-	close(next);
-	return code;
+	SCOPED_FD int next = -1;
+	SCOPED_FD int lock = -1;
+	TRY(take_lock(MANAGER_FILE POD_NEXT_SUFFIX, until_ms, &next, err));
+	TRY(take_lock(MANAGER_FILE POD_LOCK_SUFFIX, until_ms, &lock, err));
+	return credentials_write_text(SITE_MANAGER_DATA, MANAGER_ALONE_NOTE, "\n", false, err);
 }
 
-// Of several nodes that try this at once, only one can write the record.
+// If several nodes try to recover at once, only one can write the record.
 int site_recover(struct site_round *r, struct error *err)
 {
-	if (fence_others(r, err) != 0)
-		return err->code;
+	TRY(fence_others(r, err));
 	log_warn("managers-fenced", "managers=%s", kube_answer_text(r->record, "fenced"));
 	r->process->has_recovered = true;
 	r->process->leases = (struct lease_watch){};
@@ -177,16 +168,15 @@ int site_yield(struct site_round *r, struct error *err)
 
 int site_point_root_at_leader(const struct site_round *r, struct error *err)
 {
-	json_t *context = json_load_file(SITE_FILES "/context.json", 0, nullptr);
-	const bool is_set = json_object_set_new(context, "managers", json_pack("[s]", r->managers)) == 0;
-	char *text = is_set ? json_dumps(context, JSON_INDENT(2)) : nullptr;
-	const int code = text != nullptr ? credentials_write_text(SITE_FILES, "context.json", text, false, err) : 0;
-	free(text);
-	json_decref(context);
-	return code;
+	json_auto_t *context = json_load_file(SITE_FILES "/context.json", 0, nullptr);
+	if (json_object_set_new(context, "managers", json_pack("[s]", r->managers)) != 0)
+		return 0;
+	SCOPED_PTR(free) char *text = json_dumps(context, JSON_INDENT(2));
+	return text != nullptr ? credentials_write_text(SITE_FILES, "context.json", text, false, err) : 0;
 }
 
-// The managers order histories by the time of day. A fenced one seems the later one if its node's clock was ahead.
+// The managers order histories by the time of day. A fenced history seems to be the later one if its node's clock was
+// ahead.
 int site_admit_fenced_nodes(struct site_round *r, struct error *err)
 {
 	r->process->has_recovered &= read_list(r, "fenced").n > 0;

@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
@@ -37,7 +37,7 @@ static const char usage[] = "usage: " NAME " NODE | --ready | --check-config FIL
 
 // ---- the steps ----
 
-static int claim(struct site_round *r, const char *id, const char *founder, struct error *err)
+static int claim_secret(struct site_round *r, const char *id, const char *founder, struct error *err)
 {
 	char api[IP_ENDPOINT_TEXT_BYTES];
 	json_t *record =
@@ -60,24 +60,21 @@ static int report_data(struct site_round *r, struct error *err)
 }
 
 // A restored Secret repeats its earlier versions, so the time makes the id unique.
-static int found(struct site_round *r, struct error *err)
+static int found_site(struct site_round *r, struct error *err)
 {
 	char id[2 * NAME_BYTES];
 	text_format(id, sizeof id, "%s/%llu%s", kube_answer_metadata(r->secret, "uid"),
 	            (unsigned long long)clock_ms(CLOCK_REALTIME), site_id_suffix(r));
-	return claim(r, id, r->own.name, err);
+	return claim_secret(r, id, r->own.name, err);
 }
 
 static int register_site(struct site_round *r, struct error *err)
 {
-	char *id;
-	if (site_read_mark(&id, err) != 0)
-		return err->code;
+	SCOPED_MEMORY char *id = nullptr;
+	TRY(site_read_mark(&id, err));
 	if (id == nullptr)
-		return found(r, err); // its `init` or `join` has never ended
-	const int code = claim(r, id, "", err);
-	memory_free(id);
-	return code;
+		return found_site(r, err); // this node's `init` or `join` has never ended
+	return claim_secret(r, id, "", err);
 }
 
 static const char *format_addresses(const struct site_node *n, char *buf)
@@ -126,34 +123,30 @@ static int set_up(struct site_round *r, const char *const *command, bool gets_co
 	return err->code;
 }
 
-static int init(struct site_round *r, struct error *err)
+static int init_site(struct site_round *r, struct error *err)
 {
 	return set_up(r, SITE_WORDS("init", "--yes"), true, err);
 }
 
 // If several nodes ask at once, the leader makes only three of them managers.
-static int join(struct site_round *r, struct error *err)
+static int join_site(struct site_round *r, struct error *err)
 {
 	const bool gets_manager = r->own.may_serve && r->facts.n_managers < SITE_MANAGERS_WANTED;
 	const char *roles = "agent";
-	json_t *token;
+	json_auto_t *token = nullptr;
 	if (gets_manager)
 		roles = "manager,mux,agent";
 	else if (r->own.may_serve && (r->facts.needs_mux || r->state.muxes.n < MUXES_WANTED))
 		roles = "mux,agent";
-	if (r->facts.has_manager && !r->facts.is_manager_listed && site_point_root_at_leader(r, err) != 0)
-		return err->code;
-	if (site_run(r, SITE_WORDS("token", "create", "--roles", roles, "--ttl", "5m"), &token, err) != 0)
-		return err->code;
-	const int code = credentials_write_text(SITE_SCRATCH, "token", kube_answer_text(token, "token"), true, err);
-	json_decref(token);
-	if (code != 0)
-		return code;
+	if (r->facts.has_manager && !r->facts.is_manager_listed)
+		TRY(site_point_root_at_leader(r, err));
+	TRY(site_run(r, SITE_WORDS("token", "create", "--roles", roles, "--ttl", "5m"), &token, err));
+	TRY(credentials_write_text(SITE_SCRATCH, "token", kube_answer_text(token, "token"), true, err));
 	return set_up(r, SITE_WORDS("join", r->managers, "--yes", "--token-file", SITE_SCRATCH "/token"), gets_manager,
 	              err);
 }
 
-static int reset(struct site_round *r, struct error *err)
+static int reset_node(struct site_round *r, struct error *err)
 {
 	r->process->is_set_up = false;
 	return site_run_locally(SITE_WORDS("reset", "--yes"), nullptr, err);
@@ -169,9 +162,8 @@ static int give_to_tenant(struct site_round *r, struct error *err)
 	const struct node_info *host = store_lookup_host(&r->state, r->own.name);
 	for (int i = 0; i < 2; i++) {
 		const struct ip_addr *addr = i == 0 ? &host->addr : &host->addr6;
-		if (!ip_addr_is_unspecified(addr) &&
-		    site_run(r, SITE_WORDS("dip", "set", IP_ADDR_TEXT(addr), "--tenant", SITE_TENANT), nullptr, err) != 0)
-			return err->code;
+		if (!ip_addr_is_unspecified(addr))
+			TRY(site_run(r, SITE_WORDS("dip", "set", IP_ADDR_TEXT(addr), "--tenant", SITE_TENANT), nullptr, err));
 	}
 	return 0;
 }
@@ -188,11 +180,11 @@ static const struct step_row {
 	[NEXT_AWAIT_MANAGER] = { "this node's manager does not answer; see the log of the container manager", nullptr },
 	[NEXT_AWAIT_AGENT] = { "this node's agent has not reached the managers; see its pod", nullptr },
 	[NEXT_REPORT] = { "telling the other nodes whether this one has a manager's data", report_data },
-	[NEXT_FOUND] = { "founding a new site", found },
+	[NEXT_FOUND] = { "founding a new site", found_site },
 	[NEXT_REGISTER] = { "recording the existing site in the Secret " SITE_OBJECT, register_site },
-	[NEXT_INIT] = { "setting up the site's first server", init },
-	[NEXT_JOIN] = { "joining the site", join },
-	[NEXT_RESET] = { "deleting this node's files, which no longer fit the site", reset },
+	[NEXT_INIT] = { "setting up the site's first server", init_site },
+	[NEXT_JOIN] = { "joining the site", join_site },
+	[NEXT_RESET] = { "deleting this node's files, which no longer fit the site", reset_node },
 	[NEXT_REMOVE_FORMER] = { "removing this node's former server from the site", remove_former },
 	[NEXT_GIVE_TO_TENANT] = { "giving this node's addresses to the controller", give_to_tenant },
 	[NEXT_RECOVER] = { "going on with this node's manager alone, since the others are lost", site_recover },
@@ -201,17 +193,16 @@ static const struct step_row {
 
 // ---- the loop ----
 
-// The console's files stay while it is switched off, but the managers must not expect it.
+// Adds this node's console to the managers' gateways, or removes it. The console's files stay while it is switched off,
+// but the managers must not expect it.
 static int list_console(const struct site_round *r, const char *url, struct error *err)
 {
 	const bool is_wanted = !json_is_false(json_object_get(r->values, "console"));
 	bool is_listed = false;
-	json_t *list;
-	if (site_run(r, SITE_WORDS("gateway", "list"), &list, err) != 0)
-		return err->code;
+	json_auto_t *list = nullptr;
+	TRY(site_run(r, SITE_WORDS("gateway", "list"), &list, err));
 	for (size_t i = 0; i < json_array_size(list); i++)
 		is_listed |= strcmp(kube_answer_text(json_array_get(list, i), "name"), r->own.name) == 0;
-	json_decref(list);
 	if (is_listed == is_wanted)
 		return 0;
 	return site_run(r,
@@ -220,19 +211,19 @@ static int list_console(const struct site_round *r, const char *url, struct erro
 	                nullptr, err);
 }
 
-// The switch of the console replaces the pod, so one check is enough.
+// Follows the values that concern this node. Switching the console on or off replaces the pod, so one check of the
+// console is enough.
 static void follow_values(const struct site_round *r, struct error *err)
 {
 	if (!r->leads && r->facts.has_manager)
 		site_note_values(r);
 	if (r->process->has_checked_console)
 		return;
-	json_t *config = json_load_file(SITE_FILES "/gateway.json", 0, nullptr);
+	json_auto_t *config = json_load_file(SITE_FILES "/gateway.json", 0, nullptr);
 	r->process->has_checked_console = config == nullptr || list_console(r, kube_answer_text(config, "url"), err) == 0;
-	json_decref(config);
 }
 
-static void report(const char *problem)
+static void report_readiness(const char *problem)
 {
 	static char last[ERROR_TEXT_BYTES] = "starting";
 	if (strcmp(problem, last) == 0)
@@ -249,7 +240,7 @@ static bool may_keep_links(const struct site_round *r)
 	return r->facts.is_manager_listed || cluster_view_best(&r->view)->n_subscribers <= LINKED_SUBSCRIBERS_MAX;
 }
 
-// Returns the pause before the next round. `last_ms`: the last one.
+// Runs one round, and returns the pause before the next. `last_ms` is the previous pause.
 static uint64_t run_round(struct site_round *r, uint64_t last_ms)
 {
 	struct error err = {};
@@ -274,7 +265,7 @@ static uint64_t run_round(struct site_round *r, uint64_t last_ms)
 			return 0;
 		err = failure;
 	}
-	report(err.code != 0 ? err.text : step->text);
+	report_readiness(err.code != 0 ? err.text : step->text);
 	r->is_settled = err.code == 0 && step == &steps[NEXT_NOTHING] && r->facts.is_published;
 	if (r->is_settled)
 		return SETTLED_MS;
@@ -288,11 +279,10 @@ static uint64_t run_round(struct site_round *r, uint64_t last_ms)
 
 static int check_ready(void)
 {
-	char *problem = nullptr;
+	SCOPED_MEMORY char *problem = nullptr;
 	const bool has_reported = credentials_read_text(SITE_SCRATCH, PROBLEM_FILE, &problem, &(struct error){}) == 0;
 	const bool is_ready = has_reported && problem[0] == '\0';
 	puts(has_reported ? problem : "starting");
-	memory_free(problem);
 	return is_ready ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 

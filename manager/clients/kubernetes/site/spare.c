@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "manager/clients/kubernetes/api/answer.h"
@@ -21,16 +22,13 @@
 // The pod has the node's network, so the spare opens no port.
 static int write_config(struct kube_blocking *api, struct error *err)
 {
-	json_t *map;
-	if (kube_blocking_request(api, "GET", nullptr, &map, err, "/api/v1/namespaces/%s/configmaps/" CONTROLLER,
-	                          api->namespace) != 0)
-		return err->code;
-	json_t *config = json_loads(kube_answer_text(json_object_get(map, "data"), CONFIG_FILE), 0, nullptr);
+	json_auto_t *map = nullptr;
+	TRY(kube_blocking_request(api, "GET", nullptr, &map, err, "/api/v1/namespaces/%s/configmaps/" CONTROLLER,
+	                          api->namespace));
+	json_auto_t *config = json_loads(kube_answer_text(json_object_get(map, "data"), CONFIG_FILE), 0, nullptr);
 	json_object_del(config, "listen");
 	json_object_set_new(config, "join", json_string(SPARE_DIR));
 	const bool is_written = json_dump_file(config, SPARE_DIR "/" CONFIG_FILE, 0) == 0;
-	json_decref(config);
-	json_decref(map);
 	return is_written ? 0 : error_set(err, ERR_IO, "the ConfigMap " CONTROLLER " cannot be copied to " SPARE_DIR);
 }
 
@@ -45,10 +43,8 @@ static int start_spare(const struct site_round *r, struct site_spare *spare, str
 	};
 	(void)mkdir(SPARE_DIR, 0700);
 	for (size_t i = 0; i < countof(files); i++)
-		if (credentials_write_text(SPARE_DIR, files[i][0], files[i][1], false, err) != 0)
-			return err->code;
-	if (write_config(&r->process->api, err) != 0)
-		return err->code;
+		TRY(credentials_write_text(SPARE_DIR, files[i][0], files[i][1], false, err));
+	TRY(write_config(&r->process->api, err));
 	pid_t pid;
 	const int number = posix_spawnp(&pid, argv[0], nullptr, nullptr, (char *const *)argv, environ);
 	if (number != 0)
@@ -69,13 +65,12 @@ static bool is_on_this_host(const char *holder)
 
 static int read_deployment(struct kube_blocking *api, struct site_spare_facts *f, struct error *err)
 {
-	json_t *deployment;
+	json_auto_t *deployment = nullptr;
 	if (kube_blocking_request(api, "GET", nullptr, &deployment, err,
 	                          "/apis/apps/v1/namespaces/%s/deployments/" CONTROLLER, api->namespace) != 0)
 		return err->code == ERR_NOT_FOUND ? 0 : err->code;
 	f->wants_pods = json_integer_value(json_object_get(json_object_get(deployment, "spec"), "replicas")) > 0;
 	f->has_ready_pod = json_integer_value(json_object_get(json_object_get(deployment, "status"), "readyReplicas")) > 0;
-	json_decref(deployment);
 	return 0;
 }
 

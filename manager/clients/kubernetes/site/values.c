@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/json/json_reader.h"
 #include "common/io/os/log.h"
@@ -103,7 +104,8 @@ static int append_put(const struct site_round *r, struct pool pool, const struct
 	return code;
 }
 
-// `present` is the pool at this point of the command, or NULL.
+// Appends the change that gives a pool these ranges, if one is needed. `present` is the pool at this point of the
+// command, or NULL.
 static int append_pool(const struct site_round *r, const char *name, struct pool_ranges *ranges,
                        const struct pool *present, struct change_list *changes, struct error *err)
 {
@@ -144,7 +146,7 @@ static bool gives_addresses_away(const struct pool_drafts *d, const struct pool 
 // Pools never overlap, so those that give addresses away first shrink to the used ones. A refusal changes nothing.
 static int submit_pools(const struct site_round *r, struct pool_drafts *d, struct error *err)
 {
-	struct change_list changes = {};
+	SCOPED(change_list_fini) struct change_list changes = {};
 	int code = 0;
 	for (struct pool_draft *p = d->items; code == 0 && p < d->items + d->n; p++) {
 		const struct pool *old = store_lookup_pool(&r->state, p->name);
@@ -159,20 +161,16 @@ static int submit_pools(const struct site_round *r, struct pool_drafts *d, struc
 		code = error_prefix(err, "the managers refuse the pools: ");
 	if (changes.n > 0)
 		r->process->pools_version = 0;
-	change_list_fini(&changes);
 	return code;
 }
 
 static int apply_pools(struct site_round *r, const json_t *wanted, struct pool_drafts *d, struct error *err)
 {
-	if (client_query_more(r->client, query_all(OBJECT_POOL, 0), &r->state, err) != 0)
-		return err->code;
+	TRY(client_query_more(r->client, query_all(OBJECT_POOL, 0), &r->state, err));
 	for (struct pool_draft *p = d->items; p < d->items + d->n; p++) {
-		if (read_ranges(p, json_object_get(wanted, p->name), err) != 0)
-			return err->code;
-		if (store_lookup_pool(&r->state, p->name) != nullptr &&
-		    client_query_more(r->client, query_name(OBJECT_VIP, QUERY_POOL, p->name, 0), &r->state, err) != 0)
-			return err->code;
+		TRY(read_ranges(p, json_object_get(wanted, p->name), err));
+		if (store_lookup_pool(&r->state, p->name) != nullptr)
+			TRY(client_query_more(r->client, query_name(OBJECT_VIP, QUERY_POOL, p->name, 0), &r->state, err));
 	}
 	for (struct pool_draft *p = d->items; p < d->items + d->n; p++)
 		keep_used_addresses(r, d, p);
@@ -208,8 +206,7 @@ int site_put_pool(const struct site_round *r, const struct pool *pool, struct er
 
 static int check_pool(const struct pool_drafts *d, struct pool_draft *p, const json_t *texts, struct error *err)
 {
-	if (read_ranges(p, texts, err) != 0)
-		return err->code;
+	TRY(read_ranges(p, texts, err));
 	if (p->next.has_overflowed)
 		return error_set(err, ERR_LIMIT, "the pool %s has more than %d ranges", p->name, LIMIT_POOL_RANGES);
 	struct pool pool = { .n_ranges = p->next.n, .ranges = p->next.items };
@@ -225,15 +222,13 @@ static int check_pools(json_t *pools, struct error *err)
 {
 	if (json_object_size(pools) == 0 || json_object_size(pools) > LIMIT_POOLS)
 		return error_set(err, ERR_INVALID, "apply.pools: must have 1 to %d pools", LIMIT_POOLS);
-	struct pool_drafts *d = memory_array(1, sizeof *d);
+	SCOPED_MEMORY struct pool_drafts *d = memory_array(1, sizeof *d);
 	if (d == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	add_drafts(d, pools);
-	int code = 0;
-	for (struct pool_draft *p = d->items; code == 0 && p < d->items + d->n; p++)
-		code = check_pool(d, p, json_object_get(pools, p->name), err);
-	memory_free(d);
-	return code;
+	for (struct pool_draft *p = d->items; p < d->items + d->n; p++)
+		TRY(check_pool(d, p, json_object_get(pools, p->name), err));
+	return 0;
 }
 
 static int check_advertisements(json_t *pools, struct error *err)
@@ -253,9 +248,8 @@ int site_check_values(const char *path, struct error *err)
 {
 	char text[NAME_BYTES];
 	struct json_reader r;
-	json_t *values;
-	if (json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &values, err) != 0)
-		return err->code;
+	json_auto_t *values = nullptr;
+	TRY(json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &values, err));
 	json_reader_init(&r, values, "", err);
 	json_reader_u64(&r, "lost_after_s", 1, INT64_MAX, &(uint64_t){ 0 });
 	json_reader_string(&r, "pool", text, sizeof text);
@@ -273,25 +267,23 @@ int site_check_values(const char *path, struct error *err)
 		code = check_advertisements(advertisements, err);
 	if (code == 0)
 		code = check_pools(pools, err);
-	json_decref(values);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
 }
 
 // ---- all values ----
-
-// NULL: there is none.
-static json_t *read_note(void)
-{
-	return json_load_file(SITE_FILES "/" NOTE_FILE, 0, nullptr);
-}
 
 void site_note_values(const struct site_round *r)
 {
 	site_keep_file(NOTE_FILE, json_object_get(r->record, "applied"));
 }
 
-static int apply_all(struct site_round *r, const json_t *noted, bool are_new, struct pool_drafts *d, struct error *err)
+static int apply_all(struct site_round *r, const json_t *noted, bool are_new, struct error *err)
 {
+	SCOPED_MEMORY struct pool_drafts *d = memory_array(1, sizeof *d);
+	if (d == nullptr)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	json_auto_t *retained = json_object();
+	d->retained = retained;
 	char setting[64];
 	json_t *wanted = json_object_get(r->values, "apply");
 	add_drafts(d, json_object_get(wanted, "pools"));
@@ -304,8 +296,8 @@ static int apply_all(struct site_round *r, const json_t *noted, bool are_new, st
 	(void)!site_announce_pools(r, err->code == 0 ? err : &(struct error){});
 	if (err->code != 0)
 		return err->code;
-	if (are_new && site_run(r, SITE_WORDS("settings", "set", setting), nullptr, err) != 0)
-		return err->code;
+	if (are_new)
+		TRY(site_run(r, SITE_WORDS("settings", "set", setting), nullptr, err));
 	if (!are_new && json_equal(d->retained, json_object_get(r->record, "retained")))
 		return 0;
 	log_info("values-applied", "pools=%zu retaining=%zu", json_object_size(json_object_get(wanted, "pools")),
@@ -317,24 +309,14 @@ static int apply_all(struct site_round *r, const json_t *noted, bool are_new, st
 
 int site_apply_values(struct site_round *r, struct error *err)
 {
-	json_t *noted = read_note();
+	json_auto_t *noted = json_load_file(SITE_FILES "/" NOTE_FILE, 0, nullptr); // NULL: there is no note
 	const json_t *wanted = json_object_get(r->values, "apply");
 	const bool are_new =
 		!json_equal(wanted, json_object_get(r->record, "applied")) || (noted != nullptr && !json_equal(wanted, noted));
-	int code = 0;
-	if (are_new || json_object_size(json_object_get(r->record, "retained")) > 0) {
-		struct pool_drafts *d = memory_array(1, sizeof *d);
-		json_t *retained = json_object();
-		if (d != nullptr)
-			d->retained = retained;
-		code = d != nullptr ? apply_all(r, noted, are_new, d, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
-		json_decref(retained);
-		memory_free(d);
-	} else {
-		code = site_announce_pools(r, err);
-	}
-	json_decref(noted);
-	if (code == 0)
-		site_note_values(r);
-	return code;
+	if (are_new || json_object_size(json_object_get(r->record, "retained")) > 0)
+		TRY(apply_all(r, noted, are_new, err));
+	else
+		TRY(site_announce_pools(r, err));
+	site_note_values(r);
+	return 0;
 }
