@@ -11,7 +11,8 @@ void access_reply_fini(struct access_reply *reply)
 	*reply = (struct access_reply){};
 }
 
-static int request(struct client *c, const struct access_request *r, struct message *ret_answer, struct error *err)
+static int send_access_request(struct client *c, const struct access_request *r, struct message *ret_answer,
+                               struct error *err)
 {
 	return client_request(c, &(struct message){ .type = MESSAGE_ACCESS_REQUEST, .access_request = *r },
 	                      access_request_writes(r) ? MESSAGE_COMMAND_REPLY : MESSAGE_ACCESS_REPLY, ret_answer, err);
@@ -21,16 +22,15 @@ int access_client_ask(struct client *c, const struct access_request *r, struct a
                       struct error *err)
 {
 	struct message answer;
-	const int code = request(c, r, &answer, err);
-	if (code == 0)
-		*ret_reply = answer.access_reply;
-	return code;
+	TRY(send_access_request(c, r, &answer, err));
+	*ret_reply = answer.access_reply;
+	return 0;
 }
 
 int access_client_change(struct client *c, const struct access_request *r, uint64_t *ret_version, struct error *err)
 {
 	struct message answer;
-	TRY(request(c, r, &answer, err));
+	TRY(send_access_request(c, r, &answer, err));
 	*ret_version = r->is_dry_run ? answer.state_version : answer.version;
 	message_fini(&answer);
 	return 0;
@@ -39,9 +39,9 @@ int access_client_change(struct client *c, const struct access_request *r, uint6
 static int ask_for_one(struct client *c, const struct access_request *r, struct access_reply *ret_reply,
                        struct error *err)
 {
-	const int code = access_client_ask(c, r, ret_reply, err);
-	if (code != 0 || (ret_reply->n_tokens == 1 && (r->id[0] == '\0' || strcmp(ret_reply->tokens->id, r->id) == 0)))
-		return code;
+	TRY(access_client_ask(c, r, ret_reply, err));
+	if (ret_reply->n_tokens == 1 && (r->id[0] == '\0' || strcmp(ret_reply->tokens->id, r->id) == 0))
+		return 0;
 	access_reply_fini(ret_reply);
 	error_set(err, ERR_NOT_FOUND, "there is no access token %s", r->id);
 	return ERR_NOT_FOUND;
@@ -54,7 +54,8 @@ int access_client_get(struct client *c, const char *id, struct access_reply *ret
 	return ask_for_one(c, &r, ret_reply, err);
 }
 
-// The read barrier of this request also tells the followers that the token is committed, before its holder asks them.
+// Fetches a token that was just created. The read barrier of this request also tells the followers that the token is
+// committed, before the token's holder asks them.
 static int get_new(struct client *c, const char *secret, struct access_reply *ret_reply, struct error *err)
 {
 	char id[ACCESS_ID_BYTES];
@@ -67,27 +68,25 @@ static int get_new(struct client *c, const char *secret, struct access_reply *re
 int access_client_create(struct client *c, struct access_request *r, struct access_reply *ret_reply, struct error *err)
 {
 	uint64_t version;
-	if (access_secret_draw(r->secret, err) != 0)
-		return ERR_IO;
+	TRY(access_secret_draw(r->secret, err));
 	if (r->is_dry_run)
 		return ask_for_one(c, r, ret_reply, err);
-	const int code = access_client_change(c, r, &version, err);
-	return code != 0 ? code : get_new(c, r->secret, ret_reply, err);
+	TRY(access_client_change(c, r, &version, err));
+	return get_new(c, r->secret, ret_reply, err);
 }
 
 int access_client_rotate(struct client *c, struct access_request *r, struct access_reply *ret_reply, struct error *err)
 {
 	const struct bearer caller = client_config_of(c)->bearer;
 	uint64_t version;
-	if (access_secret_draw(r->secret, err) != 0)
-		return ERR_IO;
+	TRY(access_secret_draw(r->secret, err));
 	memcpy(r->secret + strlen(ACCESS_SECRET_PREFIX), r->id, ACCESS_ID_BYTES - 1);
 	if (r->is_dry_run)
 		return ask_for_one(c, r, ret_reply, err);
-	int code = access_client_change(c, r, &version, err);
-	if (code == 0 && caller.secret[0] != '\0') // the caller's own secret may have ended just now
-		code = client_act_for(c, r->secret, &caller.client, err);
-	return code != 0 ? code : access_client_get(c, r->id, ret_reply, err);
+	TRY(access_client_change(c, r, &version, err));
+	if (caller.secret[0] != '\0') // the caller's own secret may have ended just now
+		TRY(client_act_for(c, r->secret, &caller.client, err));
+	return access_client_get(c, r->id, ret_reply, err);
 }
 
 int access_client_sign_in(struct client *c, const char *token, char ret_secret[ACCESS_SECRET_BYTES],

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/base/text.h"
 #include "common/io/os/utc.h"
@@ -63,7 +64,7 @@ bool node_is_cut_off(const struct node_status *node)
 	return node->announce.is_cut_off;
 }
 
-// NULL: it has not reported.
+// Returns the status of the host's agent, or NULL if that agent has not reported.
 static const struct node_status *lookup_agent(const struct live_view *v, const char *host)
 {
 	for (uint32_t i = 0; i < v->n; i++)
@@ -72,7 +73,8 @@ static const struct node_status *lookup_agent(const struct live_view *v, const c
 	return nullptr;
 }
 
-// A tenant does not see the paths, but it sees the rows of its own DIPs.
+// Returns true if the mux cannot reach the host. A tenant does not see the mux's paths, but it sees the rows of its own
+// DIPs.
 static bool has_lost_host(const struct node_status *mux, const struct store *store, const char *host)
 {
 	for (uint32_t i = 0; i < mux->n_paths; i++) {
@@ -89,7 +91,8 @@ static bool has_lost_host(const struct node_status *mux, const struct store *sto
 	return false;
 }
 
-// Its agent has not reported, and none of the muxes that have can reach it, although they reach their network.
+// Returns true if the host's agent has not reported, and no mux that has reported can reach the host. Muxes that are
+// cut off from their network do not count.
 static bool is_host_lost(const struct live_view *v, const struct store *store, const char *host)
 {
 	bool is_lost = false;
@@ -138,7 +141,7 @@ static bool is_cut_off(const struct node_status *mux, const struct vip_config *v
 	return row != nullptr && (row->is_lost || node_is_cut_off(mux));
 }
 
-static bool attracts(const struct node_status *mux, const struct vip_config *vip)
+static bool attracts_vip(const struct node_status *mux, const struct vip_config *vip)
 {
 	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
 	return mux->role == ROLE_MUX && row != nullptr && row->is_used && !is_cut_off(mux, vip);
@@ -158,7 +161,7 @@ struct live_verdict live_view_address(const struct live_view *v, const struct st
 	if (vip->vm.is_direct)
 		return (struct live_verdict){ .grade = LIVE_SERVED, .cause = "its VM's host announces it" };
 	for (uint32_t i = 0; i < v->n; i++)
-		if (attracts(&v->nodes[i], vip))
+		if (attracts_vip(&v->nodes[i], vip))
 			return verdict_of_mux(LIVE_SERVED, &v->nodes[i], "announces it", "");
 	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, &vip->vip) != nullptr)
 		return (struct live_verdict){ .grade = LIVE_DOWN, .cause = "it is withdrawn (black-holed)" };
@@ -194,7 +197,7 @@ struct dip_counts {
 	char faults[256];
 };
 
-// False: the mux's report lacks the endpoint.
+// Counts an endpoint's DIPs at one mux. Returns false if the mux's report lacks the endpoint.
 static bool count_dips(const struct live_view *v, const struct store *store, const struct node_status *mux,
                        const struct vip_config *vip, const struct endpoint *e, struct dip_counts *counts)
 {
@@ -228,7 +231,7 @@ static struct live_verdict evaluate_counts(const struct node_status *mux, const 
 	return verdict_of_mux(LIVE_DOWN, mux, "sends new connections to no healthy backend", c->faults);
 }
 
-// A VIP may be withdrawn because of its DIPs.
+// Adds the endpoint's failing DIPs to the cause, since a VIP may be withdrawn because of its DIPs.
 static void append_failing_dips(const struct live_view *v, const struct store *store, const struct vip_config *vip,
                                 const struct endpoint *e, struct live_verdict *verdict)
 {
@@ -251,7 +254,7 @@ struct live_verdict live_view_endpoint(const struct live_view *v, const struct s
 	}
 	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++) {
 		struct dip_counts counts = { .is_refused = e->n_dips == 0 };
-		if (!attracts(mux, vip))
+		if (!attracts_vip(mux, vip))
 			continue;
 		struct live_verdict verdict = verdict_of_mux(LIVE_UNKNOWN, mux, "has not reported on this endpoint", "");
 		if (count_dips(v, store, mux, vip, e, &counts))
@@ -279,7 +282,7 @@ struct live_verdict live_view_vm(const struct live_view *v, const struct store *
 	return verdict;
 }
 
-// Only a leader can make an event of a move.
+// Adds the VIP's last move between muxes to the cause, because only a leader can record a move as an event.
 static void append_last_move(const struct live_view *v, const struct vip_config *vip, struct live_verdict *verdict)
 {
 	const struct vip_move *last = nullptr;
@@ -320,17 +323,17 @@ static int put_mark(struct store *store, struct object_key key, const char *caus
 	return store_apply(store, &put);
 }
 
-// A host that is retired, or has yet to join, is not expected to report.
+// Deletes the marks of one kind. The mark of a host that is retired, or has yet to join, stays, because such a host is
+// not expected to report.
 static int delete_marks(struct store *store, enum object_kind kind)
 {
 	const struct paged_array *marks = store_objects(store, kind);
-	int code = 0;
-	for (uint32_t i = marks->n; code == 0 && i-- > 0;) {
+	for (uint32_t i = marks->n; i-- > 0;) {
 		const struct store_mark *mark = store_mark_at(marks, i);
 		if (kind != OBJECT_HOST_GONE || !(mark_is_dormant(&mark->info) || store_mark_is_awaited(mark)))
-			code = store_apply(store, &(struct change){ .key = mark->key, .is_delete = true });
+			TRY(store_apply(store, &(struct change){ .key = mark->key, .is_delete = true }));
 	}
-	return code;
+	return 0;
 }
 
 static int mark_host(const struct live_view *v, const struct node_status *agent, struct store *store)
@@ -338,17 +341,16 @@ static int mark_host(const struct live_view *v, const struct node_status *agent,
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, agent->name);
 	if (is_host_lost(v, store, agent->name) && store_lookup_mark(store, &gone) == nullptr)
 		return put_mark(store, gone, "no mux reaches it");
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < agent->live.n; i++) {
+	for (uint32_t i = 0; i < agent->live.n; i++) {
 		const struct live_row *row = &agent->live.rows[i];
 		const struct dip_info *dip = store_lookup_dip(store, &row->dip);
 		const struct probe_result result = {
 			.dip = row->dip, .vip = row->vip, .protocol = row->protocol, .port = row->port
 		};
 		if (row->is_failing && dip != nullptr && strcmp(dip->host, agent->name) == 0)
-			code = put_mark(store, probe_result_key(&result), row->cause);
+			TRY(put_mark(store, probe_result_key(&result), row->cause));
 	}
-	return code;
+	return 0;
 }
 
 static int mark_unknown(struct store *store, const struct ip_addr *dip)
@@ -360,32 +362,30 @@ static int mark_unknown(struct store *store, const struct ip_addr *dip)
 
 static int mark_unprobed_dips(const struct live_view *v, const struct vip_config *vip, struct store *store)
 {
-	int code = 0;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
-		for (uint32_t k = 0; code == 0 && e->probe.type != PROBE_NONE && k < e->n_dips; k++) {
+		for (uint32_t k = 0; e->probe.type != PROBE_NONE && k < e->n_dips; k++) {
 			const struct live_row key = backend_key(vip, e, k);
 			if (evaluate_dip(v, store, &key, true).state == DIP_UNKNOWN)
-				code = mark_unknown(store, &key.dip);
+				TRY(mark_unknown(store, &key.dip));
 		}
 	}
-	return code;
+	return 0;
 }
 
 int live_view_replace_marks(const struct live_view *v, struct store *store)
 {
-	int code = delete_marks(store, OBJECT_UNHEALTHY);
-	if (code == 0)
-		code = delete_marks(store, OBJECT_HOST_GONE);
-	for (uint32_t i = 0; code == 0 && i < v->n; i++)
+	TRY(delete_marks(store, OBJECT_UNHEALTHY));
+	TRY(delete_marks(store, OBJECT_HOST_GONE));
+	for (uint32_t i = 0; i < v->n; i++)
 		if (v->nodes[i].role == ROLE_AGENT)
-			code = mark_host(v, &v->nodes[i], store);
-	for (uint32_t i = 0; code == 0 && i < store->dips.n; i++) {
+			TRY(mark_host(v, &v->nodes[i], store));
+	for (uint32_t i = 0; i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
 		if (lookup_row(lookup_agent(v, dip->host), (struct live_row){ .dip = dip->dip }) == nullptr)
-			code = mark_unknown(store, &dip->dip);
+			TRY(mark_unknown(store, &dip->dip));
 	}
-	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++)
-		code = mark_unprobed_dips(v, store_vip(store, i), store);
-	return code;
+	for (uint32_t i = 0; i < store->vips.n; i++)
+		TRY(mark_unprobed_dips(v, store_vip(store, i), store));
+	return 0;
 }

@@ -8,7 +8,7 @@
 #include "common/base/text.h"
 #include "common/model/typed_port.h"
 
-static void add(struct manager_names *names, const struct ip_addr *addr, uint16_t port)
+static void add_endpoint(struct manager_names *names, const struct ip_addr *addr, uint16_t port)
 {
 	char text[IP_ENDPOINT_TEXT_BYTES];
 	ip_endpoint_format(addr, port, text);
@@ -22,7 +22,7 @@ static void add(struct manager_names *names, const struct ip_addr *addr, uint16_
 		          text);
 }
 
-static void look_up(struct manager_names *names, const char *name, uint16_t port)
+static void resolve_name(struct manager_names *names, const char *name, uint16_t port)
 {
 	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
 	struct addrinfo *found;
@@ -37,7 +37,7 @@ static void look_up(struct manager_names *names, const char *name, uint16_t port
 		struct ip_addr addr;
 		if (getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0 &&
 		    ip_addr_parse(text, &addr, nullptr) == 0)
-			add(names, &addr, port);
+			add_endpoint(names, &addr, port);
 	}
 	freeaddrinfo(found);
 }
@@ -55,9 +55,9 @@ static int read_word(struct manager_names *names, const char *word, struct error
 	if (host.protocol != 0 || !(host.has_addr || is_name))
 		return error_set(err, ERR_INVALID, "\"%.60s\" is not of the form ADDRESS:PORT", word);
 	if (host.has_addr)
-		add(names, &host.addr, host.port);
+		add_endpoint(names, &host.addr, host.port);
 	else
-		look_up(names, host.name, host.port);
+		resolve_name(names, host.name, host.port);
 	return 0;
 }
 

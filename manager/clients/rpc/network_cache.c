@@ -48,7 +48,7 @@ static bool is_name_shared(const struct network_cache *cache, const struct ip_ad
 	return is_found && i + 1 < n && ip_addr_equal(&cache->name_ids[i + 1], name_id);
 }
 
-static int fetch(struct client *c, struct query query, bool *ret_is_complete, struct error *err)
+static int fetch_networks(struct client *c, struct query query, bool *ret_is_complete, struct error *err)
 {
 	struct network_cache *cache = client_network_cache(c);
 	if (cache->n_queries++ >= QUERIES_MAX || query.n_addrs > QUERY_ADDRS_MAX)
@@ -63,7 +63,7 @@ static int fetch_first(struct client *c, struct error *err)
 {
 	const struct query few = { .kind = OBJECT_NETWORK, .limit = FIRST_QUERY_LIMIT, .max_pages = 1 };
 	bool is_complete;
-	return client_network_cache(c)->n_queries == 0 ? fetch(c, few, &is_complete, err) : 0;
+	return client_network_cache(c)->n_queries == 0 ? fetch_networks(c, few, &is_complete, err) : 0;
 }
 
 // ---- from names to DIPs ----
@@ -72,16 +72,15 @@ static int fetch_wanted(struct client *c, struct query query, struct error *err)
 {
 	struct network_cache *cache = client_network_cache(c);
 	bool is_complete;
-	const int code = fetch_first(c, err);
-	return code != 0 || cache->has_all ? code : fetch(c, query, &is_complete, err);
+	TRY(fetch_first(c, err));
+	return cache->has_all ? 0 : fetch_networks(c, query, &is_complete, err);
 }
 
 int network_cache_get(struct client *c, const struct ip_addr *id, const struct network **ret_network, struct error *err)
 {
 	const struct store *known = &client_network_cache(c)->known;
-	if (store_lookup_network(known, id) == nullptr) {
+	if (store_lookup_network(known, id) == nullptr)
 		TRY(fetch_wanted(c, query_addr(OBJECT_NETWORK, QUERY_KEY, id, 0), err));
-	}
 	const struct network *network = store_lookup_network(known, id);
 	if (network == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "the network does not exist");
@@ -126,9 +125,9 @@ int network_cache_find(struct client *c, const char *name, const char *tenant, c
 int network_cache_resolve(struct client *c, const struct member_name *name, struct ip_addr *ret_dip, struct error *err)
 {
 	const struct network *network = nullptr;
-	const int code = network_cache_find(c, name->network, name->tenant, &network, err);
-	if (code != 0 || network_to_dip(network, &name->address, ret_dip))
-		return code;
+	TRY(network_cache_find(c, name->network, name->tenant, &network, err));
+	if (network_to_dip(network, &name->address, ret_dip))
+		return 0;
 	return error_set(err, ERR_INVALID, "%s%%%s lies in none of the network's subnets", IP_ADDR_TEXT(&name->address),
 	                 name->network);
 }
@@ -146,7 +145,8 @@ int network_cache_put(struct client *c, const struct network *network, struct er
 
 // ---- from DIPs to names ----
 
-// Tenants and placers do not get the settings.
+// Returns true if the address may lie in a network's block. Tenants and placers do not get the settings, so for them
+// any usable address may.
 static bool may_be_in_block(const struct network_cache *cache, const struct ip_addr *addr)
 {
 	if (cluster_settings_network_prefix(&cache->known.settings, addr) != nullptr)
@@ -158,28 +158,28 @@ static bool may_be_in_block(const struct network_cache *cache, const struct ip_a
 static int fetch_blocks(struct client *c, const struct ip_addr *addrs, uint32_t n)
 {
 	struct network_cache *cache = client_network_cache(c);
-	struct addr_list missing = {};
+	SCOPED(addr_list_fini) struct addr_list missing = {};
 	struct error err = {};
 	bool is_complete;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < n; i++)
+	for (uint32_t i = 0; i < n; i++)
 		if (may_be_in_block(cache, &addrs[i]) && network_map_lookup(&cache->map, &addrs[i]) == nullptr &&
 		    !addr_list_has(&cache->asked, &addrs[i]))
-			code = addr_list_append(&missing, &addrs[i]);
+			TRY(addr_list_append(&missing, &addrs[i]));
+	if (missing.n == 0)
+		return 0;
 	addr_list_make_set(&missing);
 	const struct query query = { OBJECT_NETWORK, QUERY_KEY, .n_addrs = missing.n, .addrs = missing.items };
-	if (code == 0 && missing.n > 0)
-		code = fetch(c, query, &is_complete, &err);
+	TRY(fetch_networks(c, query, &is_complete, &err));
+	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < missing.n; i++)
 		if (network_map_lookup(&cache->map, &missing.items[i]) == nullptr)
 			code = addr_list_append(&cache->asked, &missing.items[i]);
-	if (missing.n > 0)
-		addr_list_make_set(&cache->asked);
-	addr_list_fini(&missing);
+	addr_list_make_set(&cache->asked);
 	return code;
 }
 
-// The names of the addresses' networks that may be shared without the cache knowing it.
+// Lists the name IDs of the addresses' networks for which the cache does not yet know whether another tenant uses the
+// same name.
 static int list_open_names(const struct network_cache *cache, const struct ip_addr *addrs, uint32_t n,
                            struct addr_list *ids)
 {
@@ -196,28 +196,28 @@ static int list_open_names(const struct network_cache *cache, const struct ip_ad
 	return 0;
 }
 
-// Thousands of tenants may use one name, so each query has a limit. An answer that reaches it has two networks for at
-// least one name, which the next query leaves out.
+// Fetches the networks that have the same names as the addresses' networks. Thousands of tenants may use one name, so
+// each query has a limit. An answer that reaches the limit has two networks for at least one name, and the next query
+// leaves that name out.
 static int fetch_namesakes(struct client *c, const struct ip_addr *addrs, uint32_t n)
 {
 	struct network_cache *cache = client_network_cache(c);
-	struct addr_list ids = {};
+	SCOPED(addr_list_fini) struct addr_list ids = {};
 	struct error err = {};
 	bool is_complete = false;
-	int code = 0;
-	while (code == 0 && !is_complete && !cache->has_all) {
-		code = list_open_names(cache, addrs, n, &ids);
-		if (code != 0 || ids.n == 0)
+	while (!is_complete && !cache->has_all) {
+		TRY(list_open_names(cache, addrs, n, &ids));
+		if (ids.n == 0)
 			break;
 		const struct query query = { OBJECT_NETWORK, QUERY_NAMED, .limit = 2 * ids.n, .n_addrs = ids.n,
 			                         .addrs = ids.items };
-		code = fetch(c, query, &is_complete, &err);
+		TRY(fetch_networks(c, query, &is_complete, &err));
 	}
+	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < ids.n; i++)
 		code = addr_list_append(&cache->asked, &ids.items[i]);
 	if (ids.n > 0)
 		addr_list_make_set(&cache->asked);
-	addr_list_fini(&ids);
 	return code;
 }
 
@@ -256,7 +256,7 @@ bool network_cache_needs_tenant(struct client *c, const struct network *network)
 	return is_name_shared(client_network_cache(c), &id);
 }
 
-// ---- its life ----
+// ---- expiry ----
 
 void network_cache_clear(struct client *c)
 {

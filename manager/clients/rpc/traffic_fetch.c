@@ -9,23 +9,22 @@
 #define FINDINGS_TOGETHER QUERY_ADDRS_MAX // one query can name their VIPs
 #define HOSTS_TOGETHER 100 // that one request names
 
-// With `last`, it stops behind that VIP or at FINDINGS_TOGETHER.
+// Fetches the findings page by page. If `last` is given, the fetch stops after that VIP, or once it has
+// FINDINGS_TOGETHER findings.
 static int fetch_findings(struct client *c, struct findings_request which, const struct ip_addr *last,
                           struct traffic_findings *all, struct error *err)
 {
 	struct message m = { .type = MESSAGE_FINDINGS_REQUEST, .findings_request = which };
-	struct message reply;
 	all->has_more = false;
 	all->n = 0;
-	for (bool has_more = true; has_more && !all->has_more; message_fini(&reply)) {
-		const int code = client_request(c, &m, MESSAGE_FINDINGS_REPLY, &reply, err);
-		if (code != 0 || reply.findings.n == 0)
-			return code;
+	for (bool has_more = true; has_more && !all->has_more;) {
+		SCOPED(message_fini) struct message reply = {};
+		TRY(client_request(c, &m, MESSAGE_FINDINGS_REPLY, &reply, err));
+		if (reply.findings.n == 0)
+			return 0;
 		struct traffic_finding *items = memory_resize(all->items, all->n + reply.findings.n, sizeof *items);
-		if (items == nullptr) {
-			message_fini(&reply);
+		if (items == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
-		}
 		memcpy(items + all->n, reply.findings.items, reply.findings.n * sizeof *items);
 		all->items = items;
 		all->n += reply.findings.n;
@@ -108,8 +107,7 @@ static int read_further_pages(struct client *c, struct traffic_reader *r, struct
 int traffic_fetch_rest(struct client *c, const struct node_list *nodes, struct traffic_reader *r, struct error *err)
 {
 	struct host_cursor cursors[HOSTS_TOGETHER];
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < nodes->n;) {
+	for (uint32_t i = 0; i < nodes->n;) {
 		uint32_t n = 0;
 		for (; i < nodes->n && n < HOSTS_TOGETHER; i++) {
 			cursors[n] = (struct host_cursor){ .host = &nodes->items[i] };
@@ -119,26 +117,22 @@ int traffic_fetch_rest(struct client *c, const struct node_list *nodes, struct t
 				r->on_host(&nodes->items[i], r->user);
 			n += cursors[n].has_more;
 		}
-		code = read_further_pages(c, r, cursors, n, err);
+		TRY(read_further_pages(c, r, cursors, n, err));
 	}
-	return code;
+	return 0;
 }
 
-// One batch of the leader at a time.
+// Reads the rows of the selected hosts, one batch of the leader's answer at a time.
 static int read_hosts(struct client *c, struct nodes_request which, struct traffic_reader *r, struct error *err)
 {
-	struct message reply;
-	int code;
 	do {
-		code = client_request(c, &(struct message){ .type = MESSAGE_NODES_REQUEST, .nodes_request = which },
-		                      MESSAGE_NODES_REPLY, &reply, err);
-		if (code != 0)
-			return code;
-		code = traffic_fetch_rest(c, &(struct node_list){ .n = reply.nodes.n, .items = reply.nodes.items }, r, err);
+		SCOPED(message_fini) struct message reply = {};
+		TRY(client_request(c, &(struct message){ .type = MESSAGE_NODES_REQUEST, .nodes_request = which },
+		                   MESSAGE_NODES_REPLY, &reply, err));
+		TRY(traffic_fetch_rest(c, &(struct node_list){ .n = reply.nodes.n, .items = reply.nodes.items }, r, err));
 		which.from = reply.nodes.next;
-		message_fini(&reply);
-	} while (code == 0 && which.from.role != ROLE_NONE);
-	return code;
+	} while (which.from.role != ROLE_NONE);
+	return 0;
 }
 
 int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_reader *r, struct error *err)
@@ -152,7 +146,7 @@ int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_
 		which.arrivals_of = r->ask.vips[0];
 	if (of == nullptr)
 		return read_hosts(c, which, r, err);
-	struct node_name *hosts = memory_array(of->dips.n, sizeof *hosts);
+	SCOPED_MEMORY struct node_name *hosts = memory_array(of->dips.n, sizeof *hosts);
 	if (hosts == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < of->dips.n; i++) {
@@ -160,12 +154,10 @@ int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_
 		memcpy(hosts[i].name, store_dip(of, i)->host, NAME_BYTES);
 	}
 	const uint32_t n = node_names_make_set(hosts, of->dips.n);
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < n; i += HOSTS_TOGETHER) {
+	for (uint32_t i = 0; i < n; i += HOSTS_TOGETHER) {
 		which.only = hosts + i;
 		which.n_only = n - i < HOSTS_TOGETHER ? n - i : HOSTS_TOGETHER;
-		code = read_hosts(c, which, r, err);
+		TRY(read_hosts(c, which, r, err));
 	}
-	memory_free(hosts);
-	return code;
+	return 0;
 }
