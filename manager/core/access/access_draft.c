@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/core/access/access_rules.h"
 
 #define SESSION_S (ACCESS_SESSION_HOURS * 3600u)
@@ -37,7 +38,8 @@ static int choose_identity(const struct identity *creator, const struct access_d
 	return 0;
 }
 
-// The token has its creator's person already. Nobody who has signed on can act under another name.
+// Sets the person that an operator has named. The token already has its creator's person, and nobody who has signed on
+// can act under another name.
 static int choose_person(const struct identity *creator, const char *person, struct access_token *t, struct error *err)
 {
 	if (person == nullptr || person[0] == '\0')
@@ -71,7 +73,8 @@ static int check_name(const struct store *s, const struct access_token *t, struc
 	return 0;
 }
 
-// The first read-only token of the chain that has created this one. NULL: its creator could write.
+// Returns the earliest token in the unbroken chain of read-only tokens that has created `t`. Returns NULL if the
+// creator of `t` could write.
 static const struct access_token *find_reader(const struct store *s, const struct access_token *t)
 {
 	const struct access_token *reader = nullptr;
@@ -80,8 +83,9 @@ static const struct access_token *find_reader(const struct store *s, const struc
 	return reader;
 }
 
-// A read-only token leaves as much of its identity's room as it takes, and all of them together leave a quarter. Only
-// the leader checks this, so replicas of every version agree.
+// Limits the tokens that read-only tokens create. Each read-only token must leave as much of its identity's room as it
+// takes, and all of them together must leave a quarter. Only the leader checks this, so replicas of every version
+// agree.
 static int check_share_of_readers(const struct store *s, const struct access_token *t, struct error *err)
 {
 	const struct access_token *reader = find_reader(s, t);
@@ -120,8 +124,8 @@ static int draft_token(const struct access_creator *creator, const struct access
 		t->session_ends_ms = t->expires_ms;
 		t->expires_ms = end_after(t->created_ms, ACCESS_CODE_MINUTES * 60u, t->session_ends_ms);
 	}
-	const int code = choose_person(&creator->who, wish->person, t, err);
-	return code != 0 ? code : choose_identity(&creator->who, wish, t, err);
+	TRY(choose_person(&creator->who, wish->person, t, err));
+	return choose_identity(&creator->who, wish, t, err);
 }
 
 static int draft_session(const struct access_token *from, struct access_token *t, struct error *err)
@@ -144,15 +148,14 @@ static int exchange_code(const struct access_token *code, struct access_token *t
 	                          &(struct change){ .key = object_key_of(OBJECT_ACCESS, code), .is_delete = true });
 }
 
-static int check(const struct store *s, struct access_token *t, struct error *err)
+static int check_draft(const struct store *s, struct access_token *t, struct error *err)
 {
 	const struct change put = { .key = object_key_of(OBJECT_ACCESS, t), .access = t };
-	int code = access_rules_check_right(s, &t->creator, &put, err);
-	if (code == 0)
-		code = access_rules_check(s, &put, err);
-	if (code == 0 && t->kind != ACCESS_SESSION)
-		code = check_name(s, t, err);
-	return code != 0 ? code : check_share_of_readers(s, t, err);
+	TRY(access_rules_check_right(s, &t->creator, &put, err));
+	TRY(access_rules_check(s, &put, err));
+	if (t->kind != ACCESS_SESSION)
+		TRY(check_name(s, t, err));
+	return check_share_of_readers(s, t, err);
 }
 
 int access_draft(const struct store *s, const struct access_creator *creator, const struct access_draft_request *wish,
@@ -171,7 +174,7 @@ int access_draft(const struct store *s, const struct access_creator *creator, co
 	text_copy(t.person, sizeof t.person, from != nullptr ? from->person : "");
 	int code = wish->kind == ACCESS_SESSION ? draft_session(from, &t, err) : draft_token(creator, wish, &t, err);
 	if (code == 0)
-		code = has_code ? exchange_code(from, &t, changes) : check(s, &t, err);
+		code = has_code ? exchange_code(from, &t, changes) : check_draft(s, &t, err);
 	if (code == 0)
 		code = change_list_append_copy(changes, OBJECT_ACCESS, &t);
 	return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
@@ -206,9 +209,7 @@ int access_draft_rotation(const struct store *s, const struct access_creator *ca
 		return error_set(err, ERR_NOT_FOUND, "there is no access token %s", rotation->id);
 	if (rotation->ttl_s > ACCESS_TTL_MAX_S)
 		return error_set(err, ERR_INVALID, "ttl: must be at most %dd", LIMIT_ACCESS_DAYS);
-	int code = check_may_rotate(s, caller, old, err);
-	if (code != 0)
-		return code;
+	TRY(check_may_rotate(s, caller, old, err));
 	const struct access_token *parent = access_lookup(s, old->parent, now_ms);
 	uint64_t asked_ms = end_after(now_ms, rotation->ttl_s, caller->until_ms);
 	if (parent != nullptr && asked_ms > parent->expires_ms)
@@ -221,10 +222,9 @@ int access_draft_rotation(const struct store *s, const struct access_creator *ca
 	text_copy(t.hash, sizeof t.hash, rotation->hash);
 	access_mark_hash(&t, t.hash);
 	const struct change put = { .key = object_key_of(OBJECT_ACCESS, &t), .access = &t };
-	code = access_rules_check_right(s, &caller->who, &put, err);
-	if (code == 0)
-		code = access_rules_check(s, &put, err);
-	if (code == 0 && change_list_append_copy(changes, OBJECT_ACCESS, &t) != 0)
+	TRY(access_rules_check_right(s, &caller->who, &put, err));
+	TRY(access_rules_check(s, &put, err));
+	if (change_list_append_copy(changes, OBJECT_ACCESS, &t) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	return code;
+	return 0;
 }

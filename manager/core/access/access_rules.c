@@ -2,12 +2,13 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/value_text.h"
 
 #define NAME_RULE "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, and begin with a letter or digit"
 
-static const struct access_token *lookup(const struct store *s, const char *id)
+static const struct access_token *lookup_token_by_id(const struct store *s, const char *id)
 {
 	const struct object_key key = object_key_of_name(OBJECT_ACCESS, id);
 	return id[0] != '\0' ? store_lookup(s, &key) : nullptr;
@@ -15,7 +16,7 @@ static const struct access_token *lookup(const struct store *s, const char *id)
 
 const struct access_token *access_lookup(const struct store *s, const char *id, uint64_t now_ms)
 {
-	const struct access_token *t = lookup(s, id);
+	const struct access_token *t = lookup_token_by_id(s, id);
 	return t != nullptr && now_ms < t->expires_ms ? t : nullptr;
 }
 
@@ -47,7 +48,7 @@ static int refuse_missing(const char *id, struct error *err)
 int access_rules_check_right(const struct store *s, const struct identity *author, const struct change *c,
                              struct error *err)
 {
-	const struct access_token *t = c->is_delete ? lookup(s, c->key.name) : c->access;
+	const struct access_token *t = c->is_delete ? lookup_token_by_id(s, c->key.name) : c->access;
 	if (c->is_delete && (t == nullptr || !access_may_see(author, t)))
 		return refuse_missing(c->key.name, err);
 	if (author->role == IDENTITY_OPERATOR || identity_equal(author, &t->who))
@@ -80,7 +81,7 @@ static int check_depth(const struct store *s, const struct access_token *t, stru
 			return error_set(err, ERR_LIMIT,
 			                 "this token ends a chain of %d, each created with the one before, which is the limit",
 			                 LIMIT_ACCESS_DEPTH);
-		t = lookup(s, t->parent);
+		t = lookup_token_by_id(s, t->parent);
 		if (t == nullptr)
 			return access_refuse(err);
 	}
@@ -107,10 +108,10 @@ static int check_room(const struct store *s, const struct identity *creator, str
 	return 0;
 }
 
-// The leader has derived the rotation from the token as it was then.
+// Checks that the token is still the one from which the leader has derived the rotation.
 static int check_rotation(const struct store *s, const struct access_token *t, struct error *err)
 {
-	const struct access_token *old = lookup(s, t->id);
+	const struct access_token *old = lookup_token_by_id(s, t->id);
 	if (old == nullptr)
 		return refuse_missing(t->id, err);
 	if (strcmp(old->hash, t->previous_hash) != 0)
@@ -130,12 +131,11 @@ static int check_token(const struct store *s, const struct access_token *t, stru
 		return replay_refuse(err, "all managers must support sign-on");
 	if (!text_is_name(t->name))
 		return error_set(err, ERR_INVALID, NAME_RULE);
-	if (lookup(s, t->id) != nullptr)
+	if (lookup_token_by_id(s, t->id) != nullptr)
 		return error_set(err, ERR_CONFLICT, "another token has the ID %s", t->id);
-	int code = check_identity(s, &t->who, err);
-	if (code == 0)
-		code = check_depth(s, t, err);
-	return code != 0 ? code : check_room(s, &t->creator, err);
+	TRY(check_identity(s, &t->who, err));
+	TRY(check_depth(s, t, err));
+	return check_room(s, &t->creator, err);
 }
 
 static int check_gateway(const struct store *s, const struct change *c, struct error *err)
@@ -162,7 +162,7 @@ int access_rules_check(const struct store *s, const struct change *c, struct err
 	if (c->key.kind == OBJECT_GATEWAY)
 		return check_gateway(s, c, err);
 	if (c->is_delete)
-		return lookup(s, c->key.name) != nullptr ? 0 : refuse_missing(c->key.name, err);
+		return lookup_token_by_id(s, c->key.name) != nullptr ? 0 : refuse_missing(c->key.name, err);
 	return check_token(s, c->access, err);
 }
 
@@ -173,7 +173,7 @@ static int append_deletion(struct change_list *list, enum object_kind kind, cons
 	return change_list_append(list, &(struct change){ .key = object_key_of_name(kind, name), .is_delete = true });
 }
 
-// Whose rights does the change end? NULL: nobody's.
+// Returns the identity whose rights the change ends, or NULL.
 static const struct identity *find_loser(const struct store *s, const struct change *c)
 {
 	if (c->key.kind == OBJECT_STANDING && !c->is_delete && c->standing.state == STANDING_REVOKED)
@@ -184,7 +184,7 @@ static const struct identity *find_loser(const struct store *s, const struct cha
 
 bool access_depends_on(const struct store *s, const struct access_token *t, const struct identity *who, const char *id)
 {
-	for (uint32_t depth = 0; t != nullptr && depth < LIMIT_ACCESS_DEPTH; depth++, t = lookup(s, t->parent))
+	for (uint32_t depth = 0; t != nullptr && depth < LIMIT_ACCESS_DEPTH; depth++, t = lookup_token_by_id(s, t->parent))
 		if (who != nullptr ? identity_equal(&t->who, who) || identity_equal(&t->creator, who)
 		                   : strcmp(t->parent, id) == 0)
 			return true;
@@ -210,7 +210,7 @@ int access_rules_list_ended(const struct store *s, const struct change *c, uint6
 	}
 	for (uint32_t i = 0; i < s->tokens.n; i++) {
 		const struct token *join = store_at(&s->tokens, i);
-		const struct access_token *parent = lookup(s, join->parent);
+		const struct access_token *parent = lookup_token_by_id(s, join->parent);
 		const bool is_revoked = revokes && strcmp(join->parent, c->key.name) == 0;
 		if ((is_revoked || access_depends_on(s, parent, loser, c->key.name)) &&
 		    append_deletion(ended, OBJECT_TOKEN, join->id) != 0)

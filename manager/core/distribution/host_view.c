@@ -14,7 +14,8 @@ struct host_view host_view_of(const struct cluster_state *s, const char *host)
 		                       .host = topics_lookup(&s->audiences.topics, topic_id_of_name(TOPIC_HOST, host)) };
 }
 
-// The topics of the view, from *i = 0; .topic is NULL after the last.
+// Iterates over the topics of the view, starting with *i = 0. After the last topic, the field `topic` of the result is
+// NULL.
 static struct interest next_topic(const struct host_view *v, uint32_t *i)
 {
 	const uint32_t n_for_all = TOPIC_UNCOVERED + 1;
@@ -51,7 +52,7 @@ struct listing {
 	int code;
 };
 
-static void add(struct listing *l, struct object_key key)
+static void add_key(struct listing *l, struct object_key key)
 {
 	if (l->code == 0 && l->keys != nullptr)
 		l->code = touched_list_append(l->keys, &key, false);
@@ -61,15 +62,15 @@ static void add_kind(struct listing *l, enum object_kind kind)
 {
 	const struct paged_array *objects = store_objects(&l->state->store, kind);
 	for (uint32_t i = 0; i < objects->n; i++)
-		add(l, object_key_of(kind, store_at(objects, i)));
+		add_key(l, object_key_of(kind, store_at(objects, i)));
 }
 
 static void add_cluster(struct listing *l)
 {
 	const struct paged_array *standings = &l->state->store.standings;
-	add(l, (struct object_key){ .kind = OBJECT_CLUSTER });
-	add(l, (struct object_key){ .kind = OBJECT_SETTINGS });
-	add(l, (struct object_key){ .kind = OBJECT_KEYS });
+	add_key(l, (struct object_key){ .kind = OBJECT_CLUSTER });
+	add_key(l, (struct object_key){ .kind = OBJECT_SETTINGS });
+	add_key(l, (struct object_key){ .kind = OBJECT_KEYS });
 	add_kind(l, OBJECT_MANAGER);
 	add_kind(l, OBJECT_MUX);
 	struct object_key first = object_key_of_identity(OBJECT_STANDING, &(struct identity){ .role = IDENTITY_MANAGER });
@@ -78,7 +79,7 @@ static void add_cluster(struct listing *l)
 		const struct object_key key = object_key_of(OBJECT_STANDING, store_at(standings, i));
 		if (!audiences_is_manager_standing(&key))
 			break;
-		add(l, key);
+		add_key(l, key);
 	}
 }
 
@@ -87,9 +88,9 @@ static void add_uncovered(struct listing *l)
 	const struct audiences *a = &l->state->audiences;
 	const struct ip_addr *dip;
 	for (uint32_t i = 0; i < a->uncovered_hosts.n; i++)
-		add(l, object_key_of_name(OBJECT_HOST, a->uncovered_hosts.items[i]));
+		add_key(l, object_key_of_name(OBJECT_HOST, a->uncovered_hosts.items[i]));
 	for (uint32_t i = 0; (dip = addr_index_at(&a->sets, SET_UNCOVERED_VIAS, i)) != nullptr; i++)
-		add(l, object_key_of_addr(OBJECT_DIP, dip));
+		add_key(l, object_key_of_addr(OBJECT_DIP, dip));
 }
 
 static void add_addresses(struct listing *l, bool is_ip6)
@@ -97,14 +98,14 @@ static void add_addresses(struct listing *l, bool is_ip6)
 	const struct store *store = &l->state->store;
 	uint32_t i = 0;
 	for (const struct dip_info *dip; (dip = audiences_next_address(store, &store->settings, is_ip6, &i)) != nullptr;)
-		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
+		add_key(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
 }
 
 static void add_vip(struct listing *l, const struct topic *t)
 {
-	add(l, object_key_of_addr(OBJECT_VIP, &t->id.vip));
+	add_key(l, object_key_of_addr(OBJECT_VIP, &t->id.vip));
 	for (uint32_t i = 0; i < t->vias.n; i++)
-		add(l, object_key_of_addr(OBJECT_DIP, &t->vias.items[i]));
+		add_key(l, object_key_of_addr(OBJECT_DIP, &t->vias.items[i]));
 }
 
 static void add_fastpath_vms(struct listing *l)
@@ -121,12 +122,12 @@ static void add_host(struct listing *l, const char *host)
 {
 	uint32_t i = 0;
 	for (const struct dip_info *dip; (dip = cluster_state_next_involved(l->state, host, &i)) != nullptr;) {
-		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
-		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip));
+		add_key(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
+		add_key(l, object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip));
 		uint32_t k = 0;
 		for (const struct dip_info *shared;
 		     (shared = sharing_next_address(&l->state->store, &l->state->index, &dip->dip, &k)) != nullptr;)
-			add(l, object_key_of(OBJECT_DIP, shared));
+			add_key(l, object_key_of(OBJECT_DIP, shared));
 	}
 }
 
@@ -134,13 +135,13 @@ static void add_tenant(struct listing *l, const char *tenant)
 {
 	uint32_t i = 0;
 	for (const struct security_group *g; (g = cluster_state_next_group_of(l->state, tenant, &i)) != nullptr;)
-		add(l, object_key_of_addr(OBJECT_GROUP, &g->id));
+		add_key(l, object_key_of_addr(OBJECT_GROUP, &g->id));
 	i = 0;
 	for (const struct dip_policy *p; (p = cluster_state_next_policy_of(l->state, tenant, &i)) != nullptr;)
-		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &p->dip));
+		add_key(l, object_key_of_addr(OBJECT_DIP_POLICY, &p->dip));
 	const struct ip_addr *id;
 	for (i = 0; (id = addr_index_at(&l->state->index.networks, addr_index_key_of_name(tenant), i)) != nullptr; i++)
-		add(l, object_key_of_addr(OBJECT_NETWORK, id));
+		add_key(l, object_key_of_addr(OBJECT_NETWORK, id));
 }
 
 static void add_objects(struct listing *l, const struct topic *t)
@@ -154,12 +155,12 @@ static void add_objects(struct listing *l, const struct topic *t)
 	case TOPIC_ADDRESSES6: add_addresses(l, t->id.kind == TOPIC_ADDRESSES6); break;
 	case TOPIC_FASTPATH_VMS: add_fastpath_vms(l); break;
 	case TOPIC_HOST: add_host(l, t->id.name); break;
-	case TOPIC_NODE: add(l, object_key_of_name(OBJECT_HOST, t->id.name)); break;
+	case TOPIC_NODE: add_key(l, object_key_of_name(OBJECT_HOST, t->id.name)); break;
 	case TOPIC_TENANT: add_tenant(l, t->id.name); break;
 	case TOPIC_VIP:
 		add_vip(l, t);
 		if (store_lookup_history(&l->state->store, &t->id.vip) != nullptr)
-			add(l, object_key_of_addr(OBJECT_HISTORY, &t->id.vip));
+			add_key(l, object_key_of_addr(OBJECT_HISTORY, &t->id.vip));
 		break;
 	}
 }
@@ -174,9 +175,10 @@ int host_view_list_all(const struct host_view *v, struct touched_list *keys)
 	return l.code;
 }
 
-// ---- what an agent has missed ----
+// ---- objects that an agent has missed ----
 
-// Takes the entry at *at, and steps back to the one before. NULL: the agent has it, or the listing has failed.
+// Lists the entry at *at, and moves *at to the previous entry. Returns NULL if the agent already has the entry, or if
+// the listing has failed.
 static const struct topic_entry *take_entry(struct listing *l, struct entry_ref *at)
 {
 	if (l->code != 0 || at->version <= l->version)
@@ -187,7 +189,7 @@ static const struct topic_entry *take_entry(struct listing *l, struct entry_ref 
 		return nullptr;
 	}
 	if (e->kind == ENTRY_OBJECT)
-		add(l, e->key);
+		add_key(l, e->key);
 	if (e->version <= l->reach)
 		l->reach = e->version - 1;
 	*at = e->previous;
@@ -200,7 +202,8 @@ static void add_changes(struct listing *l, const struct topic *t)
 		continue;
 }
 
-// What the agent holds of a topic that it has left is either still in the topic, or among the topic's changes.
+// Lists the objects that the agent has missed. If the agent has left a topic, each object that it holds from there is
+// either still in the topic or among the topic's changes.
 static void add_missed(struct listing *l, const struct host_view *v)
 {
 	struct entry_ref at = last_of_host(v);
@@ -224,7 +227,8 @@ int host_view_list_missed(const struct host_view *v, uint64_t version, struct to
 	return l.code;
 }
 
-// A short cut for a host with many topics: the few entries after `version` all concern others. False: they may concern it.
+// Returns true if the few entries after `version` all concern other hosts. This is a shortcut for a host with many
+// topics. False means only that the entries may concern this host.
 static bool has_surely_missed_nothing(const struct host_view *v, uint64_t version)
 {
 	enum { TOPICS_PER_ENTRY = 4 }; // so that a look in vain adds little to the pass over the topics
@@ -248,14 +252,14 @@ uint64_t host_view_reach(const struct host_view *v, uint64_t version)
 	return l.code == 0 ? l.reach : version;
 }
 
-// ---- what an agent needs ----
+// ---- objects that an agent needs ----
 
-static bool follows(const struct host_view *v, struct topic_id id)
+static bool follows_topic(const struct host_view *v, struct topic_id id)
 {
 	return topic_is_followed(topics_lookup(&v->state->audiences.topics, id), v->host);
 }
 
-// The VIP's topic if the agent needs the VIP, else NULL.
+// Returns the VIP's topic if the agent needs the VIP, and otherwise NULL.
 static const struct topic *needed_vip(const struct host_view *v, const struct ip_addr *vip)
 {
 	const struct audiences *a = &v->state->audiences;
@@ -284,7 +288,7 @@ static bool needs_policy(const struct host_view *v, const struct ip_addr *addr)
 {
 	const struct dip_policy *policy = store_lookup_policy(&v->state->store, addr);
 	if (policy != nullptr && policy->tenant[0] != '\0')
-		return follows(v, topic_id_of_name(TOPIC_TENANT, policy->tenant));
+		return follows_topic(v, topic_id_of_name(TOPIC_TENANT, policy->tenant));
 	const struct dip_info *dip = store_lookup_dip(&v->state->store, addr);
 	return dip != nullptr && dip_info_involves(dip, v->name);
 }
@@ -301,9 +305,9 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 	case OBJECT_STANDING: return audiences_is_manager_standing(key);
 	case OBJECT_HOST:
 		return name_table_lookup(&v->state->audiences.uncovered_hosts, key->name) != nullptr ||
-		       follows(v, topic_id_of_name(TOPIC_NODE, key->name));
+		       follows_topic(v, topic_id_of_name(TOPIC_NODE, key->name));
 	case OBJECT_VIP: return needed_vip(v, &key->addr) != nullptr;
-	case OBJECT_HISTORY: return follows(v, topic_id_of_vip(&key->addr));
+	case OBJECT_HISTORY: return follows_topic(v, topic_id_of_vip(&key->addr));
 	case OBJECT_DIP: {
 		const struct dip_info *dip = store_lookup_dip(store, &key->addr);
 		return dip != nullptr && (dip_info_involves(dip, v->name) || sharing_involves(store, dip, v->name) ||
@@ -311,11 +315,12 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 	}
 	case OBJECT_GROUP: {
 		const struct security_group *group = store_lookup_group(store, &key->addr);
-		return group != nullptr && store->policies.n > 0 && follows(v, topic_id_of_name(TOPIC_TENANT, group->tenant));
+		return group != nullptr && store->policies.n > 0 &&
+		       follows_topic(v, topic_id_of_name(TOPIC_TENANT, group->tenant));
 	}
 	case OBJECT_NETWORK: {
 		const struct network *network = store_lookup_network(store, &key->addr);
-		return network != nullptr && follows(v, topic_id_of_name(TOPIC_TENANT, network->tenant));
+		return network != nullptr && follows_topic(v, topic_id_of_name(TOPIC_TENANT, network->tenant));
 	}
 	case OBJECT_DIP_POLICY: return needs_policy(v, &key->addr);
 	default: CHECK(!object_is_for_agents(key->kind)); // a kind that agents get needs a case

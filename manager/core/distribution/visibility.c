@@ -51,7 +51,7 @@ bool visibility_has_dip(const struct sight *s, const struct ip_addr *dip)
 	return false;
 }
 
-// The oldest version that is kept, after which the address was never another tenant's. NULL: there is none.
+// Returns the oldest kept version of the VIP after which the address never belonged to another tenant, or NULL.
 static const struct vip_version *find_tenure(const struct sight *s, const struct vip_trail *t)
 {
 	const struct vip_version *first = nullptr;
@@ -109,8 +109,8 @@ struct ip_addr former_vip_find(const struct sight *s, const struct ip_addr *name
 	return (struct ip_addr){};
 }
 
-// Was the DIP in the VIP, and the VIP the reader's, both before that time and ever since? The events of a command that
-// ends either have the command's time.
+// Returns true if the DIP was in the VIP, and the VIP belonged to the reader, both before that time and ever since. The
+// events of a command that ends either condition have the command's time.
 static bool has_used_since(const struct sight *s, const struct vip_config *vip, const struct ip_addr *dip,
                            uint64_t time_ms)
 {
@@ -128,7 +128,8 @@ static bool has_used_since(const struct sight *s, const struct vip_config *vip, 
 	return t == nullptr;
 }
 
-// These say that a DIP has lost or regained its traffic. Other events of a DIP may speak of its earlier owner.
+// Returns true for the events that report that a DIP has lost or regained its traffic. Other events of a DIP may speak
+// of its earlier owner.
 static bool is_about_service(const struct cluster_event *e)
 {
 	static const enum event_type types[] = { EVENT_DIP_UNHEALTHY, EVENT_DIP_HEALTHY, EVENT_DIP_DRAINED,
@@ -213,7 +214,7 @@ static bool has_pool(const struct sight *s, const struct pool *pool)
 	return false;
 }
 
-// NULL: there is no such object, and its key does not name the tenant.
+// Returns the object's tenant. Returns NULL if there is no such object and its key does not name the tenant.
 static const char *tenant_of(const struct store *store, const struct object_key *key)
 {
 	const struct object_type *type = object_type_of(key->kind);
@@ -232,7 +233,7 @@ static void hide_other_tenants(const struct sight *s, struct pool *pool)
 	pool->n_tenants = n;
 }
 
-// `owner`: the tenant of a policy.
+// Returns true if the reader may see an object whose kind is VISIBLE_BY_RULE. For a policy, `owner` is its tenant.
 static bool has_by_rule(const struct sight *s, const struct object_key *key, const char *owner)
 {
 	const bool is_placer = s->role == IDENTITY_PLACER;
@@ -254,7 +255,7 @@ static bool has_by_rule(const struct sight *s, const struct object_key *key, con
 	return false;
 }
 
-// The verbs that show objects of this kind.
+// Returns the verbs that show objects of this kind.
 static uint32_t verbs_of(enum object_kind kind)
 {
 	switch ((int)kind) {
@@ -292,7 +293,7 @@ static void hide_key(struct cluster_key *key)
 	memset(key->node.bytes, 0, sizeof key->node.bytes);
 }
 
-// These two build on an empty struct, so a field that is added later stays hidden.
+// This function and reduce_to_outline build on an empty struct, so a field that is added later stays hidden.
 static void reduce_endpoint(struct endpoint *e)
 {
 	struct endpoint bare = { .protocol = e->protocol, .port = e->port, .n_dips = e->n_dips, .dips = e->dips };
@@ -323,8 +324,8 @@ static void reduce_to_outline(struct vip_config *vip, bool keeps_endpoints)
 	*vip = outline;
 }
 
-// A client of 0.7.0 would follow the release that an old site has recorded, since it does not see the setting that may
-// override it. So it is shown the releases of a new site.
+// A client of 0.7.0 would follow the release that an old site has recorded, since the client does not see the setting
+// that may override that release. So clients are shown the releases of a new site.
 static void reduce_cluster(struct cluster_info *cluster)
 {
 	const struct cluster_info stored = *cluster;

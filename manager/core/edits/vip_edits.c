@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/scope.h"
 
-static void give(const struct vip_edit *edit, struct vip_config *vip)
+static void give_to_vm(const struct vip_edit *edit, struct vip_config *vip)
 {
 	if (!vip_config_has_vm(vip)) {
 		vip->n_endpoints = 0;
@@ -31,7 +31,7 @@ static void take_from_vm(const struct vip_edit *edit, struct vip_config *vip)
 		vip->network[0] = '\0'; // so that a reserved address does not keep the network from being deleted
 }
 
-static void restore(const struct vip_config *now, const struct vip_config *then, struct vip_config *vip)
+static void restore_version(const struct vip_config *now, const struct vip_config *then, struct vip_config *vip)
 {
 	*vip = *then;
 	if (now == nullptr)
@@ -121,8 +121,8 @@ static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, st
 
 // ---- all kinds ----
 
-static int check(const struct vip_edit *edit, const struct vip_config *now, const struct vip_config *then,
-                 struct error *err)
+static int check_edit(const struct vip_edit *edit, const struct vip_config *now, const struct vip_config *then,
+                      struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(&edit->vip, text);
@@ -147,12 +147,9 @@ int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
                       struct change *ret_change, struct error *err)
 {
 	struct vip_config draft = now != nullptr ? *now : (struct vip_config){ .vip = edit->vip }; // it borrows its lists
-	struct change c = { .key = object_key_of_addr(OBJECT_VIP, &edit->vip) };
-	int code = check(edit, now, then, err);
-	if (code != 0)
-		return code;
+	TRY(check_edit(edit, now, then, err));
 	if (edit->kind == VIP_EDIT_GIVE)
-		give(edit, &draft);
+		give_to_vm(edit, &draft);
 	else if (edit->kind == VIP_EDIT_TAKE)
 		take_from_vm(edit, &draft);
 	else if (edit->kind == VIP_EDIT_POLICY)
@@ -160,25 +157,22 @@ int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
 	else if (edit->kind == VIP_EDIT_SERVE)
 		draft.stays_at_holder = edit->stays_at_holder;
 	else if (then != nullptr)
-		restore(now, then, &draft);
+		restore_version(now, then, &draft);
 	if (!draft.stays_at_holder) {
 		memset(draft.preferred, 0, sizeof draft.preferred);
 		memset(draft.sync_group, 0, sizeof draft.sync_group);
 	}
 	const bool is_unused = edit->kind == VIP_EDIT_TAKE && draft.n_endpoints == 0 && !draft.is_reserved;
+	SCOPED(change_fini) struct change c = { .key = object_key_of_addr(OBJECT_VIP, &edit->vip) };
 	c.is_delete = edit->kind == VIP_EDIT_ROLLBACK ? then == nullptr : is_unused;
 	if (!c.is_delete) {
 		c.vip = vip_config_clone(&draft);
 		if (c.vip == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		if (vip_edit_is_of_backend(edit))
-			code = edit_backends(edit, c.vip, err);
-		if (code == 0)
-			code = vip_config_validate(c.vip, err);
+			TRY(edit_backends(edit, c.vip, err));
+		TRY(vip_config_validate(c.vip, err));
 	}
-	if (code == 0)
-		*ret_change = c;
-	else
-		change_fini(&c);
-	return code;
+	*ret_change = TAKE(c);
+	return 0;
 }

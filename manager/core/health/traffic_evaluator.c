@@ -56,8 +56,8 @@ static int compare_watched(const void *key, const void *item)
 	return traffic_key_compare_endpoints(key, *(void *const *)item);
 }
 
-// NULL: out of memory.
-static struct watched *watch(struct traffic_judge *j, const struct traffic_key *key)
+// Returns the entry for the endpoint, which is added if it is new. Returns NULL if out of memory.
+static struct watched *watch_endpoint(struct traffic_judge *j, const struct traffic_key *key)
 {
 	void *found;
 	const uint32_t i = paged_array_find(&j->endpoints, key, compare_watched, &found);
@@ -71,7 +71,7 @@ static struct watched *watch(struct traffic_judge *j, const struct traffic_key *
 	return nullptr;
 }
 
-static void unwatch(struct traffic_judge *j, uint32_t i)
+static void unwatch_endpoint(struct traffic_judge *j, uint32_t i)
 {
 	struct watched *w = paged_array_at(&j->endpoints, i);
 	paged_array_remove(&j->endpoints, i);
@@ -82,7 +82,7 @@ static void unwatch(struct traffic_judge *j, uint32_t i)
 void traffic_judge_fini(struct traffic_judge *j)
 {
 	while (j->endpoints.n > 0)
-		unwatch(j, j->endpoints.n - 1);
+		unwatch_endpoint(j, j->endpoints.n - 1);
 	paged_array_fini(&j->endpoints);
 	name_table_fini(&j->hosts);
 	name_table_fini(&j->muxes);
@@ -96,7 +96,7 @@ struct assessment {
 	bool counts;
 	enum finding_cause cause;
 	uint16_t dip_port;
-	uint64_t setting; // a digest of what a repair would change
+	uint64_t setting; // a digest of the settings that a repair would change
 };
 
 static bool is_on_host(const struct dip_info *dip, const char *host)
@@ -104,7 +104,8 @@ static bool is_on_host(const struct dip_info *dip, const char *host)
 	return dip != nullptr && strcmp(dip->host, host) == 0;
 }
 
-// While a probe of another port fails at all DIPs, they all get connections, and only clients show whether they serve.
+// Returns true if the probe tests another port and fails at all DIPs. All DIPs then get connections, and only the
+// clients show whether they serve.
 static bool is_probe_overruled(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                                uint32_t *work)
 {
@@ -157,7 +158,8 @@ static struct assessment assess_limits(const struct vip_limits *l)
 		                        .setting = hash_mix64(rates + l->burst_ms) | 1 };
 }
 
-// Did the latest failure happen under the present configuration? That of a blocked port would happen again.
+// Returns true if the latest failure happened under the present configuration. A failure at a blocked port always
+// counts, because it would happen again.
 static bool is_current(struct known_failure *k, const struct assessment *a, struct mono_time now)
 {
 	if (k->setting != 0 && k->setting != a->setting)
@@ -200,7 +202,8 @@ static bool is_enough(const struct tally *t, const struct store *store, const st
 	return 4 * t->finding.n_failing_dips >= vip_health_of_endpoint(store, vip, e).n_fit;
 }
 
-// Those of a node that has gone silent expire as they would at the node.
+// Drops the failures that are no longer reported. The failures of a node that has gone silent expire as they would at
+// that node.
 static void drop_old_failures(const struct traffic_judge *j, struct watched *w, struct mono_time now)
 {
 	uint32_t n = 0;
@@ -220,8 +223,9 @@ static bool is_limited(const struct traffic_judge *j, const struct ip_addr *vip)
 	return limits != nullptr && has_fault(limits);
 }
 
-// Returns the work that it took.
-static uint32_t judge(struct traffic_judge *j, const struct store *store, struct watched *w, struct mono_time now)
+// Updates the endpoint's finding from its failures. Returns the amount of work that this took.
+static uint32_t evaluate_endpoint(struct traffic_judge *j, const struct store *store, struct watched *w,
+                                  struct mono_time now)
 {
 	const struct traffic_key key = w->finding.key;
 	const struct vip_config *vip = store_lookup_vip(store, &key.vip);
@@ -306,7 +310,7 @@ static int compare_failures(const void *key, const void *item)
 	return order != 0 ? order : strcmp(a->reporter->name, b->reporter->name);
 }
 
-// False: out of memory.
+// Adds or replaces a failure. Returns false if out of memory.
 static bool put_failure(struct watched *w, struct known_failure k)
 {
 	bool is_known;
@@ -339,14 +343,14 @@ uint32_t traffic_judge_on_report(struct traffic_judge *j, const struct store *st
 		const struct known_failure k = {
 			.said = report->items[i], .reporter = r, .serial = r->serial, .reported_at = now
 		};
-		struct watched *w = may_report(store, from, &k.said) ? watch(j, &k.said.key) : nullptr;
+		struct watched *w = may_report(store, from, &k.said) ? watch_endpoint(j, &k.said.key) : nullptr;
 		n_dropped += w == nullptr || !put_failure(w, k);
 	}
 	// A new fault does not wait for a round of steps, which takes long while many endpoints have failures.
 	for (uint32_t i = 0, work = 0; i < report->n && work < TRAFFIC_EVALUATOR_STEP_WORK; i++) {
 		struct watched *w = paged_array_lookup(&j->endpoints, &report->items[i].key, compare_watched);
 		if (w != nullptr && !has_fault(w) && w->n <= AT_ONCE_FAILURES)
-			work += judge(j, store, w, now);
+			work += evaluate_endpoint(j, store, w, now);
 	}
 	return n_dropped;
 }
@@ -362,7 +366,8 @@ static bool may_announce(struct traffic_judge *j, struct mono_time now)
 	return true;
 }
 
-static void announce(struct traffic_judge *j, struct watched *w, struct mono_time now, struct event_list *events)
+static void announce_finding(struct traffic_judge *j, struct watched *w, struct mono_time now,
+                             struct event_list *events)
 {
 	if (has_fault(w)) {
 		w->ends_at = mono_add_us(now, (w->n_ends < QUICK_ENDS ? END_S : TRAFFIC_EVALUATOR_CALM_S) * SECOND_US);
@@ -396,7 +401,7 @@ void traffic_evaluator_recall(struct traffic_judge *j, const struct event_ring *
 		struct traffic_key key = { .vip = o.addr, .protocol = o.protocol, .port = o.port };
 		if (o.protocol == 0)
 			key.kind = TRAFFIC_OF_WHOLE;
-		struct watched *w = watch(j, &key);
+		struct watched *w = watch_endpoint(j, &key);
 		if (w == nullptr)
 			continue;
 		w->is_announced = is_begin;
@@ -413,13 +418,13 @@ void traffic_judge_step(struct traffic_judge *j, const struct store *store, stru
 		if (j->next_idx >= j->endpoints.n)
 			j->next_idx = 0;
 		struct watched *w = paged_array_at(&j->endpoints, j->next_idx);
-		work += judge(j, store, w, now);
-		announce(j, w, now, events);
+		work += evaluate_endpoint(j, store, w, now);
+		announce_finding(j, w, now, events);
 		const bool is_calm = !w->is_announced && !mono_is_before(now, w->forget_at);
 		if (is_calm)
 			w->n_ends = 0;
 		if (is_calm && w->n == 0)
-			unwatch(j, j->next_idx);
+			unwatch_endpoint(j, j->next_idx);
 		else
 			j->next_idx++;
 	}

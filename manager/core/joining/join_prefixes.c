@@ -165,8 +165,7 @@ static int check_wanted(const struct store *s, const struct token *token, const 
 			                 "prefixes: token %s does not allow %s; `anantactl token create --prefixes` makes one "
 			                 "that does",
 			                 token->id, IP_PREFIX_TEXT(p));
-		if (check_unused(s, "", p, err) != 0)
-			return ERR_CONFLICT;
+		TRY(check_unused(s, "", p, err));
 	}
 	return 0;
 }
@@ -199,9 +198,7 @@ int join_prefixes_grant(const struct store *s, const struct token *token, const 
 		dips[i] = g.dips[i];
 	g.dips = dips;
 
-	int code = check_wanted(s, token, m, &g, err);
-	if (code != 0)
-		return code;
+	TRY(check_wanted(s, token, m, &g, err));
 	extend_grant(&g, m->prefixes, m->n_prefixes);
 	for (struct change *c = changes->items; c < changes->items + changes->n; c++) {
 		if (c->key.kind != OBJECT_HOST)
@@ -213,6 +210,6 @@ int join_prefixes_grant(const struct store *s, const struct token *token, const 
 		return 0;
 	if (old == nullptr && site_size_check_room(s, SITE_GRANTS, err) != 0)
 		return error_prefix(err, "prefixes: ");
-	code = grant_validate(&g, err);
-	return code != 0 ? code : change_list_append_copy(changes, OBJECT_GRANT, &g);
+	TRY(grant_validate(&g, err));
+	return change_list_append_copy(changes, OBJECT_GRANT, &g);
 }

@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/value_text.h"
@@ -20,7 +21,7 @@ static const enum object_kind kinds[JOIN_ROLES] = { OBJECT_MANAGER, OBJECT_MUX,
 static const enum join_role named_roles[] = { JOIN_MUX, JOIN_AGENT, JOIN_GATEWAY };
 enum { N_NAMED_ROLES = countof(named_roles) };
 
-static const void *lookup(const struct store *s, enum object_kind kind, const char *name)
+static const void *lookup_by_name(const struct store *s, enum object_kind kind, const char *name)
 {
 	const struct object_key key = object_key_of_name(kind, name);
 	return store_lookup(s, &key);
@@ -43,21 +44,21 @@ static bool has_endpoint(const struct join_machine *m, const char *endpoint)
 bool join_rules_is_member(const struct store *s, const struct join_machine *m, const struct identity *who)
 {
 	if (who->role == IDENTITY_MANAGER) {
-		const struct manager_info *manager = lookup(s, OBJECT_MANAGER, who->name);
+		const struct manager_info *manager = lookup_by_name(s, OBJECT_MANAGER, who->name);
 		return manager != nullptr && has_endpoint(m, manager->api);
 	}
 	if (who->role == IDENTITY_GATEWAY && strcmp(who->name, m->name) == 0) {
-		const struct join *old = lookup(s, OBJECT_JOIN, who->name); // only that has its addresses
-		return old != nullptr && lookup(s, OBJECT_GATEWAY, who->name) != nullptr &&
+		const struct join *old = lookup_by_name(s, OBJECT_JOIN, who->name); // only the join has the gateway's addresses
+		return old != nullptr && lookup_by_name(s, OBJECT_GATEWAY, who->name) != nullptr &&
 		       ip_addr_equal(&old->machine.addr, &m->addr) && ip_addr_equal(&old->machine.addr6, &m->addr6);
 	}
 	if ((who->role != IDENTITY_MUX && who->role != IDENTITY_AGENT) || strcmp(who->name, m->name) != 0)
 		return false;
-	const struct node_info *node = lookup(s, who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, who->name);
+	const struct node_info *node = lookup_by_name(s, who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, who->name);
 	return node != nullptr && ip_addr_equal(&node->addr, &m->addr) && ip_addr_equal(&node->addr6, &m->addr6);
 }
 
-// The roles without which the join fails.
+// Returns the roles without which the join fails.
 static uint32_t needed_roles(const struct join *j)
 {
 	return j->insists || j->roles == MANAGER_ROLE ? j->roles : j->roles & ~MANAGER_ROLE;
@@ -70,14 +71,14 @@ uint32_t join_rules_missing_roles(const struct store *s, const struct join *j)
 		if (has_endpoint(&j->machine, store_manager(s, i)->api))
 			roles = j->keys[JOIN_MANAGER][0] != '\0' ? j->roles : j->roles & ~MANAGER_ROLE;
 	for (const enum join_role *role = named_roles; role < named_roles + N_NAMED_ROLES; role++)
-		if (j->keys[*role][0] == '\0' && lookup(s, kinds[*role], j->machine.name) != nullptr)
+		if (j->keys[*role][0] == '\0' && lookup_by_name(s, kinds[*role], j->machine.name) != nullptr)
 			roles &= ~(1u << *role);
 	return roles;
 }
 
 const struct join *join_rules_find_earlier(const struct store *s, const struct join *j)
 {
-	const struct join *old = lookup(s, OBJECT_JOIN, j->machine.name);
+	const struct join *old = lookup_by_name(s, OBJECT_JOIN, j->machine.name);
 	if (old == nullptr || !fields_equal(&join_machine_record, &old->machine, &j->machine) ||
 	    (needed_roles(j) & ~old->roles) != 0 || strcmp(old->tenant, j->tenant) != 0)
 		return nullptr;
@@ -107,13 +108,13 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 			return error_set(err, ERR_DENIED,
 			                 "name: %s is revoked; choose another --name, or allow it with `anantactl pki admit`",
 			                 IDENTITY_TEXT(&standing->who));
-		if (lookup(s, kinds[role], name) != nullptr && (!j->is_member || join_roles_have(j->roles, role)))
+		if (lookup_by_name(s, kinds[role], name) != nullptr && (!j->is_member || join_roles_have(j->roles, role)))
 			return error_set(err, ERR_CONFLICT,
 			                 "name: the site has a %s \"%s\" already; choose another --name, or run `anantactl %s "
 			                 "%s` on a manager if that machine is gone",
 			                 noun, name, role == JOIN_GATEWAY ? "gateway remove" : "server replace", name);
 	}
-	const struct join *old = lookup(s, OBJECT_JOIN, name);
+	const struct join *old = lookup_by_name(s, OBJECT_JOIN, name);
 	if (old == nullptr || j->is_member)
 		return 0;
 	const unsigned long long id = old->manager_id;
@@ -164,12 +165,10 @@ static int check_machine(const struct join_facts *f, const struct join *j, struc
 	if (join_roles_have(j->roles, JOIN_GATEWAY) &&
 	    (!ip_addr_is_usable(&m->addr) || m->gateway_port == 0 || m->gateway_port > UINT16_MAX))
 		return error_set(err, ERR_INVALID, "address: a gateway needs a usable address and a port");
-	int code = check_name(f->store, j, err);
-	if (code == 0)
-		code = check_addr(f, j, &j->machine.addr, err);
-	if (code == 0)
-		code = check_addr(f, j, &j->machine.addr6, err);
-	return code != 0 ? code : check_managers(f->store, j, err);
+	TRY(check_name(f->store, j, err));
+	TRY(check_addr(f, j, &m->addr, err));
+	TRY(check_addr(f, j, &m->addr6, err));
+	return check_managers(f->store, j, err);
 }
 
 // ---- changes ----
@@ -186,7 +185,7 @@ static int append_admissions(const struct store *s, const struct join *j, bool i
 		const enum join_role role = named_roles[i];
 		const struct standing *old = lookup_revocation(s, j, role);
 		const struct identity who = join_identity(j, role);
-		const bool replaces = is_first && (lookup(s, kinds[role], j->machine.name) != nullptr ||
+		const bool replaces = is_first && (lookup_by_name(s, kinds[role], j->machine.name) != nullptr ||
 		                                   tenant_rules_lookup_revocation(s, &who) != nullptr);
 		if ((old == nullptr && !replaces) || !join_roles_have(j->roles, role))
 			continue;
@@ -241,9 +240,8 @@ static int append_use(struct token token, struct change_list *changes, struct er
 static int expand_certificate(const struct store *s, const struct token *token, struct change_list *changes,
                               struct error *err)
 {
-	int code = tenant_rules_check_certificate(s, token->tenant, err);
-	if (code == 0)
-		code = append_use(*token, changes, err);
+	TRY(tenant_rules_check_certificate(s, token->tenant, err));
+	const int code = append_use(*token, changes, err);
 	if (code != 0)
 		return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
 	change_fini(&changes->items[0]);
@@ -258,18 +256,16 @@ static int expand_first(const struct join_facts *f, const struct token *token, s
 		j->roles = needed_roles(j);
 	j->manager_id = join_roles_have(j->roles, JOIN_MANAGER) ? f->last_manager + 1 : 0;
 	j->joined_ms = f->now_ms;
-	int code = append_use(*token, changes, err);
-	if (code != 0)
-		return code;
+	TRY(append_use(*token, changes, err));
 	if (j->tenant[0] != '\0') {
-		code = tenant_rules_add_machine(f, j, changes, err);
-		return code != 0 ? code : check_managers(f->store, j, err);
+		TRY(tenant_rules_add_machine(f, j, changes, err));
+		return check_managers(f->store, j, err);
 	}
-	code = check_machine(f, j, err);
-	for (unsigned role = 0; code == 0 && role < JOIN_ROLES; role++)
+	TRY(check_machine(f, j, err));
+	for (unsigned role = 0; role < JOIN_ROLES; role++)
 		if (join_roles_have(j->roles, role))
-			code = append_role(j, role, changes);
-	return code != 0 ? code : join_prefixes_grant(f->store, token, j, changes, err);
+			TRY(append_role(j, role, changes));
+	return join_prefixes_grant(f->store, token, j, changes, err);
 }
 
 static int check_fabric(const struct store *s, const struct join *j, struct error *err)
@@ -287,8 +283,7 @@ static int check_fabric(const struct store *s, const struct join *j, struct erro
 
 static int check_token(const struct join_facts *f, const struct token *t, const struct join *j, struct error *err)
 {
-	if (token_rules_check_valid(f->store, t, f->now_ms, err) != 0)
-		return ERR_DENIED;
+	TRY(token_rules_check_valid(f->store, t, f->now_ms, err));
 	if ((j->roles & ~t->roles) == 0)
 		return 0;
 	return error_set(err, ERR_DENIED, "token %s allows %s, but not %s", t->id, JOIN_ROLES_TEXT(t->roles),
@@ -301,15 +296,13 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 	const struct token *token = token_lookup(f->store, j.token);
 	if (token == nullptr)
 		return error_set(err, ERR_DENIED, "token %s no longer exists", j.token);
-	if (check_token(f, token, &j, err) != 0)
-		return ERR_DENIED;
+	TRY(check_token(f, token, &j, err));
 	j.roles = j.roles != 0 ? j.roles : token->roles;
 	*ret_roles = j.roles;
 	if (j.roles == JOIN_AS_TENANT)
 		return expand_certificate(f->store, token, changes, err);
 	memcpy(j.tenant, token->tenant, sizeof j.tenant);
-	if (check_fabric(f->store, &j, err) != 0)
-		return err->code;
+	TRY(check_fabric(f->store, &j, err));
 	const struct join *earlier = join_rules_find_earlier(f->store, &j);
 	if (earlier != nullptr) {
 		j.roles &= earlier->roles;
@@ -329,7 +322,7 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 
 static const struct join *find_of_manager(const struct store *s, const char *id)
 {
-	const struct manager_info *m = lookup(s, OBJECT_MANAGER, id);
+	const struct manager_info *m = lookup_by_name(s, OBJECT_MANAGER, id);
 	for (uint32_t i = 0; m != nullptr && i < s->joins.n; i++) {
 		const struct join *j = store_at(&s->joins, i);
 		if (j->manager_id == m->id)
@@ -344,7 +337,7 @@ bool join_rules_find_ended(const struct store *s, const struct change *c, struct
 		if (!join_roles_have(JOIN_ALL_ROLES, role) || c->key.kind != kinds[role])
 			continue;
 		const struct join *j =
-			role == JOIN_MANAGER ? find_of_manager(s, c->key.name) : lookup(s, OBJECT_JOIN, c->key.name);
+			role == JOIN_MANAGER ? find_of_manager(s, c->key.name) : lookup_by_name(s, OBJECT_JOIN, c->key.name);
 		if (j == nullptr || !join_roles_have(j->roles, role))
 			return false;
 		*ret_delete = (struct change){ .key = object_key_of(OBJECT_JOIN, j), .is_delete = true };

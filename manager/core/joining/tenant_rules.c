@@ -1,6 +1,7 @@
 #include "manager/core/joining/tenant_rules.h"
 
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"
@@ -50,7 +51,7 @@ bool tenant_rules_hides_address(const struct node_info *host, const char *agent)
 	return host->unproven_family != 0 && strncmp(host->name, agent, n_prefix) != 0;
 }
 
-// "agent/prod." for "prod.node1"
+// Returns the identity that stands for all former hosts of a tenant, such as "agent/prod." for the host "prod.node1".
 static struct identity identity_of_former_hosts(const char *host)
 {
 	struct identity all = { .role = IDENTITY_AGENT };
@@ -111,7 +112,8 @@ static bool is_listed_by_others(const struct join_facts *f, const char *tenant, 
 	return false;
 }
 
-// NULL: nobody else has a claim. Tenants that are granted the same prefix share it.
+// Returns the reason why the address belongs to somebody else, or NULL. Tenants that are granted the same prefix share
+// it.
 static const char *find_claim(const struct join_facts *f, const char *tenant, const struct ip_addr *addr,
                               bool is_granted)
 {
@@ -133,7 +135,8 @@ static const char *find_claim(const struct join_facts *f, const char *tenant, co
 	return is_listed_by_others(f, tenant, addr) ? "is listed in another tenant's VIP" : nullptr;
 }
 
-// 4 or 6 if neither the request's source nor the tenant's grant vouches for the address of that family; else 0.
+// Returns 4 or 6 if neither the request's source nor the tenant's grant vouches for the address of that family, and
+// otherwise 0.
 static uint8_t find_unproven_family(const struct store *s, const struct join *j)
 {
 	const struct identity who = token_tenant_identity(j->tenant);
@@ -173,7 +176,7 @@ static bool has_vms(const struct join_facts *f, const char *host)
 	return false;
 }
 
-// `what`: the name or address that the host has.
+// Checks that the joining machine may replace this host. `what` is the name or address that both have, for the message.
 static int check_rival(const struct join_facts *f, const struct join *j, const struct node_info *host, const char *what,
                        struct error *err)
 {
@@ -206,14 +209,15 @@ static int check_rival(const struct join_facts *f, const struct join *j, const s
 	return 0;
 }
 
-// A host of the same name is overwritten instead.
+// Removes the hosts that have the joining machine's addresses. A host of the same name is overwritten instead.
 static int remove_rivals(const struct join_facts *f, const struct join *j, struct change_list *changes,
                          struct error *err)
 {
 	const struct node_info *namesake = store_lookup_host(f->store, j->machine.name);
 	const struct node_info *removed = nullptr;
-	int code = namesake != nullptr ? check_rival(f, j, namesake, "the name", err) : 0;
-	for (int i = 0; code == 0 && i < 2; i++) {
+	if (namesake != nullptr)
+		TRY(check_rival(f, j, namesake, "the name", err));
+	for (int i = 0; i < 2; i++) {
 		const struct ip_addr *addr = i == 0 ? &j->machine.addr : &j->machine.addr6;
 		const struct node_info *host = ip_addr_is_unspecified(addr) ? nullptr : object_index_lookup(f->hosts, addr);
 		if (host == nullptr || host == namesake || host == removed)
@@ -222,12 +226,11 @@ static int remove_rivals(const struct join_facts *f, const struct join *j, struc
 		if (is_proven && node_info_only_claims(host, addr) && !join_name_is_of(j->tenant, host->name))
 			continue; // it gives the address up when the new host is put
 		removed = host;
-		code = check_rival(f, j, host, IP_ADDR_TEXT(addr), err);
-		if (code == 0)
-			code = change_list_append(changes,
-			                          &(struct change){ .key = object_key_of(OBJECT_HOST, host), .is_delete = true });
+		TRY(check_rival(f, j, host, IP_ADDR_TEXT(addr), err));
+		TRY(change_list_append(changes,
+		                       &(struct change){ .key = object_key_of(OBJECT_HOST, host), .is_delete = true }));
 	}
-	return code;
+	return 0;
 }
 
 // ---- former hosts ----
@@ -292,7 +295,7 @@ static int fold_revocations(const struct store *s, const struct join *j, struct 
 	return changes->n > n_before ? change_list_append(changes, &put) : 0;
 }
 
-// ---- changes. What an operator has set for the host or its DIPs stays ----
+// ---- changes. They keep an operator's settings for the host and its DIPs ----
 
 static int append_host(const struct store *s, const struct join *j, struct change_list *changes)
 {
@@ -324,20 +327,16 @@ int tenant_rules_add_machine(const struct join_facts *f, const struct join *j, s
 {
 	const struct join_machine *m = &j->machine;
 	const uint32_t n_before = changes->n;
-	int code = check_name(f->store, j, err);
-	if (code == 0)
-		code = check_addr(f, j, &m->addr, err);
-	if (code == 0 && !ip_addr_is_unspecified(&m->addr6))
-		code = check_addr(f, j, &m->addr6, err);
-	if (code == 0)
-		code = remove_rivals(f, j, changes, err);
-	if (code == 0 && changes->n == n_before && store_lookup_host(f->store, m->name) == nullptr) // it replaces nobody
-		code = remove_oldest_dormant(f, j, changes);
-	if (code == 0 && f->store->standings.n >= TENANT_RULES_MANY_REVOCATIONS)
-		code = fold_revocations(f->store, j, changes);
-	if (code == 0)
-		code = append_host(f->store, j, changes);
-	if (code == 0)
-		code = append_policy(f->store, j->tenant, &m->addr, changes);
-	return code != 0 ? code : append_policy(f->store, j->tenant, &m->addr6, changes);
+	TRY(check_name(f->store, j, err));
+	TRY(check_addr(f, j, &m->addr, err));
+	if (!ip_addr_is_unspecified(&m->addr6))
+		TRY(check_addr(f, j, &m->addr6, err));
+	TRY(remove_rivals(f, j, changes, err));
+	if (changes->n == n_before && store_lookup_host(f->store, m->name) == nullptr) // the machine replaces no host
+		TRY(remove_oldest_dormant(f, j, changes));
+	if (f->store->standings.n >= TENANT_RULES_MANY_REVOCATIONS)
+		TRY(fold_revocations(f->store, j, changes));
+	TRY(append_host(f->store, j, changes));
+	TRY(append_policy(f->store, j->tenant, &m->addr, changes));
+	return append_policy(f->store, j->tenant, &m->addr6, changes);
 }

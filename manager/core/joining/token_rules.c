@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/joining/join_prefixes.h"
 
@@ -67,10 +68,8 @@ static int complete_new(const struct store *s, struct token *t, uint64_t now_ms,
 		                     "read-only tokens, rotation, and join tokens over HTTP: all managers must support them");
 	if (token_rules_check_roles(t, err) != 0)
 		return ERR_INVALID;
-	if (check_ownership(s, t, err) != 0)
-		return ERR_DENIED;
-	if (check_prefixes(s, t, err) != 0)
-		return err->code;
+	TRY(check_ownership(s, t, err));
+	TRY(check_prefixes(s, t, err));
 	if (t->max_uses == 0 || t->max_uses > LIMIT_TOKEN_USES)
 		return error_set(err, ERR_INVALID, "uses: must be 1 to %d, got %u", LIMIT_TOKEN_USES, t->max_uses);
 	if (t->ttl_s == 0 || t->ttl_s > TOKEN_TTL_MAX_S)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/typed_addr.h"
 
@@ -16,7 +17,7 @@ static bool has_address(const struct lost_server *lost, const struct ip_addr *ad
 	return ip_addr_equal(addr, &lost->addrs[0]) || ip_addr_equal(addr, &lost->addrs[1]);
 }
 
-static struct lost_server describe(const char *name, const struct ip_addr *addr, const struct ip_addr *addr6)
+static struct lost_server describe_server(const char *name, const struct ip_addr *addr, const struct ip_addr *addr6)
 {
 	struct lost_server lost = { .addrs = { *addr, *addr6 } };
 	text_copy(lost.name, sizeof lost.name, name);
@@ -64,7 +65,7 @@ static uint64_t find_manager(const struct store *s, const struct lost_server *lo
 
 uint64_t lost_server_manager_of(const struct store *s, const struct node_info *node)
 {
-	const struct lost_server server = describe(node->name, &node->addr, &node->addr6);
+	const struct lost_server server = describe_server(node->name, &node->addr, &node->addr6);
 	return find_manager(s, &server);
 }
 
@@ -73,7 +74,7 @@ static bool find_in_tokens(const struct store *s, const char *text, struct lost_
 	const struct token *latest = nullptr;
 	for (uint32_t i = 0; i < s->tokens.n; i++) {
 		const struct token *t = store_at(&s->tokens, i);
-		const struct lost_server lost = describe(t->replaces, &t->replaced_addr, &t->replaced_addr6);
+		const struct lost_server lost = describe_server(t->replaces, &t->replaced_addr, &t->replaced_addr6);
 		if (is_meant(&lost, text) && (latest == nullptr || t->created_ms > latest->created_ms)) {
 			latest = t;
 			*ret_server = lost;
@@ -88,7 +89,7 @@ bool lost_server_find(const struct store *s, const char *name_or_address, struct
 	struct lost_server lost;
 	const struct node_info *node = server_find_node(s, name_or_address, OBJECT_HOST);
 	if (node != nullptr) {
-		lost = describe(node->name, &node->addr, &node->addr6);
+		lost = describe_server(node->name, &node->addr, &node->addr6);
 		lost.has_mux = store_lookup_mux(s, lost.name) != nullptr;
 		lost.has_host = store_lookup_host(s, lost.name) != nullptr;
 	} else {
@@ -178,17 +179,17 @@ static int append_deletion(struct object_key key, struct change_list *changes)
 
 int lost_server_remove(const struct lost_server *lost, struct change_list *changes)
 {
-	int code = 0;
 	if (lost->has_mux)
-		code = append_deletion(object_key_of_name(OBJECT_MUX, lost->name), changes);
-	if (code == 0 && lost->has_host)
-		code = append_deletion(object_key_of_name(OBJECT_HOST, lost->name), changes);
-	if (code == 0 && lost->manager_id != 0)
-		code = append_deletion(object_key_of_manager(lost->manager_id), changes);
-	return code;
+		TRY(append_deletion(object_key_of_name(OBJECT_MUX, lost->name), changes));
+	if (lost->has_host)
+		TRY(append_deletion(object_key_of_name(OBJECT_HOST, lost->name), changes));
+	if (lost->manager_id != 0)
+		TRY(append_deletion(object_key_of_manager(lost->manager_id), changes));
+	return 0;
 }
 
-// The items of the list begin with their address. If the new one is listed already, the old one only leaves.
+// Replaces an address in a list whose items begin with their address. If the new address is listed already, the old one
+// is only removed.
 static void replace_in_list(void *items, uint32_t *n, size_t size, const struct ip_addr *old, const struct ip_addr *new)
 {
 	char *end = (char *)items + *n * size;
@@ -216,7 +217,7 @@ static void replace_in_vip(struct vip_config *vip, const struct ip_addr *old, co
 		replace_in_list(vip->snat_dips, &vip->n_snat_dips, sizeof *vip->snat_dips, old, new);
 }
 
-// NULL: the old address stays.
+// Returns the new address that takes the old one's place, or NULL if the old address stays.
 static const struct ip_addr *find_successor(const struct store *s, const struct ip_addr *old,
                                             const struct ip_addr new[2])
 {
@@ -250,7 +251,8 @@ int lost_server_move_dips(const struct store *s, const struct ip_addr old[2], co
 	return 0;
 }
 
-// The VIP as the changes put it, after appending such a change if there is none. NULL: out of memory.
+// Returns the VIP's document in the list of changes, after appending a copy if the list has none. Returns NULL if out
+// of memory.
 static struct vip_config *edit_vip(const struct vip_config *vip, struct change_list *changes)
 {
 	for (uint32_t i = 0; i < changes->n; i++)

@@ -1,5 +1,6 @@
 #include "manager/core/networks/member_rules.h"
 
+#include "common/base/scope.h"
 #include "common/model/objects/behaviours.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/replay/old_schemas.h"
@@ -8,7 +9,7 @@
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/prefix_rules.h"
 
-// ERR_INVALID: no VM or VIP can have this address of the network's blocks.
+// Returns ERR_INVALID if no VM or VIP can have this address, which lies in one of the network's blocks.
 static int check_usable(const struct network *network, const struct ip_addr *dip, const char *field, struct error *err)
 {
 	const char *problem = subnet_address_problem(&network->blocks[network_find_block(network, dip)], dip);
@@ -23,8 +24,8 @@ int member_rules_check_address(const struct network_facts *f, const struct dip_i
 {
 	const struct network *network = block_index_lookup(f->blocks, &dip->dip);
 	if (network == nullptr) {
-		const int code = prefix_rules_check_addr(&f->store->settings, &dip->dip, "dip", err);
-		return code != 0 ? code : prefix_rules_check_addr(&f->store->settings, &dip->via, "via", err);
+		TRY(prefix_rules_check_addr(&f->store->settings, &dip->dip, "dip", err));
+		return prefix_rules_check_addr(&f->store->settings, &dip->via, "via", err);
 	}
 	if (dip_info_has_via(dip))
 		return error_set(err, ERR_INVALID, "via: a member of a network cannot have one; leave it out");
@@ -91,7 +92,7 @@ int member_rules_complete_policy(const struct network_facts *f, struct change *c
 
 enum { FIRST_OFFSET = 2 }; // behind the subnet's own address and its gateway
 
-// How many DIPs and VIPs lie below the address.
+// Counts the DIPs and VIPs that lie below the address.
 static uint64_t count_below(const struct store *store, const struct ip_addr *addr)
 {
 	return (uint64_t)owned_array_seek(&store->dips, addr, ip_addr_compare_pointed) +
@@ -99,8 +100,9 @@ static uint64_t count_below(const struct store *store, const struct ip_addr *add
 	       owned_array_seek(&store->vips, addr, ip_addr_compare_pointed);
 }
 
-// Moves *offset to the next address of the block that no DIP or VIP has. No address has both, so a run of addresses is
-// full exactly if it holds as many as it is long. False: the block has none.
+// Moves *offset to the next address of the block that no DIP or VIP has. No address is both a DIP and a VIP, so a run
+// of addresses is full exactly if it holds as many of them as it is long. Returns false if the block has no further
+// free address.
 static bool seek_free(const struct store *store, const struct ip_prefix *block, uint64_t *offset,
                       struct ip_addr *ret_dip)
 {
@@ -131,7 +133,7 @@ const struct vip_config *member_rules_find_holder(const struct network_facts *f,
 	return nullptr;
 }
 
-// Does a document expect a VM at this address?
+// Returns true if a route or a VIP expects a VM at this address.
 static bool is_awaited(const struct network_facts *f, const struct network *network, const struct vip_config *vip,
                        const struct ip_addr *dip)
 {
@@ -142,10 +144,10 @@ static bool is_awaited(const struct network_facts *f, const struct network *netw
 	return vip_is_served_by(vip, dip) || member_rules_find_holder(f, dip) != nullptr;
 }
 
-// The address is for `vip`, or for the VM of `request` if that is NULL.
-static int allocate(const struct network_facts *f, const struct network *network, bool is_v4,
-                    const struct vip_config *vip, const struct dip_info *request, struct ip_addr *ret_dip,
-                    struct error *err)
+// Chooses a free address for `vip`, or for the VM of `request` if `vip` is NULL.
+static int allocate_free_address(const struct network_facts *f, const struct network *network, bool is_v4,
+                                 const struct vip_config *vip, const struct dip_info *request, struct ip_addr *ret_dip,
+                                 struct error *err)
 {
 	const char *field = vip != nullptr ? "private" : "network";
 	bool has_family = false;
@@ -193,12 +195,12 @@ int member_rules_allocate(const struct network_facts *f, const struct network *n
 			return 0;
 		}
 	}
-	return allocate(f, network, is_v4, nullptr, request, ret_dip, err);
+	return allocate_free_address(f, network, is_v4, nullptr, request, ret_dip, err);
 }
 
 // ---- VIPs ----
 
-// NULL: *err says that there is none.
+// Returns the VIP's network. If there is none, it sets *err and returns NULL.
 static const struct network *find_network_of(const struct store *store, const struct vip_config *vip, struct error *err)
 {
 	const struct ip_addr id = network_id(vip->tenant, vip->network);
@@ -213,11 +215,13 @@ static const struct network *find_network_of(const struct store *store, const st
 int member_rules_place_vip(const struct network_facts *f, struct vip_config *vip, struct error *err)
 {
 	const struct network *network = find_network_of(f->store, vip, err);
-	return network != nullptr ? allocate(f, network, ip_addr_is_v4(&vip->vip), vip, nullptr, &vip->vip, err)
-	                          : ERR_NOT_FOUND;
+	return network != nullptr
+	           ? allocate_free_address(f, network, ip_addr_is_v4(&vip->vip), vip, nullptr, &vip->vip, err)
+	           : ERR_NOT_FOUND;
 }
 
-// `network` is the VIP's, or NULL. A list under `snat` may hold a whole subnet.
+// Checks an address that a VIP lists. `network` is the VIP's network, or NULL. `may_be_any` is for the list under
+// `snat`, which may hold a whole subnet.
 static int check_listed(const struct network_facts *f, const struct network *network, const struct ip_addr *addr,
                         const char *field, bool may_be_any, struct error *err)
 {
@@ -243,17 +247,19 @@ int member_rules_check_vip(const struct network_facts *f, const struct vip_confi
 		                 "name: tenant %s has a VIP \"%s\" outside network %s already, and its VIPs' names are unique "
 		                 "across networks; choose another name, or delete that VIP",
 		                 vip->tenant, vip->name, network->name);
-	int code = vip->is_private ? check_listed(f, network, &vip->vip, "private", false, err)
-	                           : prefix_rules_check_outside(&f->store->settings, &own, "vip", err);
-	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++) {
+	if (vip->is_private)
+		TRY(check_listed(f, network, &vip->vip, "private", false, err));
+	else
+		TRY(prefix_rules_check_outside(&f->store->settings, &own, "vip", err));
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		for (uint32_t k = 0; k < e->n_dips; k++)
-			if ((code = check_listed(f, network, &e->dips[k].dip, "dips", false, err)) != 0)
+			if (check_listed(f, network, &e->dips[k].dip, "dips", false, err) != 0)
 				return error_prefix(err, "endpoint \"%s\": ", e->name);
 	}
-	for (uint32_t i = 0; code == 0 && i < vip->n_snat_dips; i++)
-		code = check_listed(f, network, &vip->snat_dips[i], "snat.dips", true, err);
-	return code != 0 || !vip_config_has_vm(vip) ? code : check_listed(f, network, &vip->vm.dip, "vm.dip", false, err);
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		TRY(check_listed(f, network, &vip->snat_dips[i], "snat.dips", true, err));
+	return vip_config_has_vm(vip) ? check_listed(f, network, &vip->vm.dip, "vm.dip", false, err) : 0;
 }
 
 // ---- the members of a VM ----
@@ -285,7 +291,7 @@ const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, co
 	return nullptr;
 }
 
-// The same MAC counts most, then the same interface, then age.
+// Rates how well a member matches the request. An equal MAC counts most, then an equal interface, and then age.
 static uint64_t rate_match(const struct dip_info *member, const struct dip_info *request)
 {
 	const bool is_same_mac = dip_info_has_mac(request) && leftovers_last_mac(member) != 0;
@@ -327,7 +333,7 @@ bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_inf
 
 // ---- unexpected addresses ----
 
-// NULL: a rebuilt VM gets its address back.
+// Returns the reason why a rebuilt VM does not get its address back, or NULL if it does.
 static const char *explain_no_rebuilds(const struct store *store)
 {
 	if (!member_rules_follow_rebuilds(store))
@@ -335,7 +341,8 @@ static const char *explain_no_rebuilds(const struct store *store)
 	return nullptr;
 }
 
-// Each of these returns why the member has not got *ret_dip. NULL: there is no such address.
+// Each of the next three functions looks for an address that the member might have expected. It stores that address in
+// *ret_dip and returns the reason why the member did not get it, or returns NULL if there is no such address.
 
 static const char *explain_other_nic(const struct network_facts *f, const struct network *network,
                                      const struct dip_info *member, struct ip_addr *ret_dip)

@@ -1,5 +1,6 @@
 #include "manager/core/networks/network_rules.h"
 
+#include "common/base/scope.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/value_text.h"
 #include "manager/core/index/owned_array.h"
@@ -13,9 +14,9 @@ static int find_equal(const struct ip_prefix *list, uint32_t n, const struct ip_
 	return -1;
 }
 
-// ---- subnets that go ----
+// ---- removed subnets ----
 
-// The first of these DIPs or VIPs in the block; NULL: none.
+// Returns the address of the first of these DIPs or VIPs that lies in the block, or NULL.
 static const struct ip_addr *find_in_block(const struct paged_array *objects, const struct ip_prefix *block)
 {
 	const struct ip_addr *addr =
@@ -23,7 +24,7 @@ static const struct ip_addr *find_in_block(const struct paged_array *objects, co
 	return addr != nullptr && ip_prefix_contains(block, addr) ? addr : nullptr;
 }
 
-// A VIP of the network that uses the block, or any of its VIPs if `block` is NULL.
+// Returns a VIP of the network that uses the block, or any of the network's VIPs if `block` is NULL.
 static const struct vip_config *find_vip(const struct network_facts *f, const struct network *network,
                                          const struct ip_prefix *block)
 {
@@ -68,8 +69,8 @@ static int check_freed_blocks(const struct network_facts *f, const struct change
                               struct error *err)
 {
 	for (uint32_t i = 0; i < old->n_blocks; i++)
-		if (!keeps_block(c, &old->blocks[i]) && check_block_is_unused(f, c, old, i, err) != 0)
-			return ERR_CONFLICT;
+		if (!keeps_block(c, &old->blocks[i]))
+			TRY(check_block_is_unused(f, c, old, i, err));
 	return 0;
 }
 
@@ -142,7 +143,7 @@ static uint64_t count_addresses(const struct ip_prefix *prefixes, uint32_t n)
 	return sum;
 }
 
-// Of the tenant's networks, or of its resting blocks.
+// Sums up the tenant's networks, or its resting blocks, depending on `kind`.
 static struct network_usage sum_usage(const struct network_facts *f, enum object_kind kind, const char *tenant)
 {
 	const bool is_network = kind == OBJECT_NETWORK;
@@ -163,8 +164,8 @@ static struct network_usage sum_usage(const struct network_facts *f, enum object
 	return usage;
 }
 
-// For a network that gets a new block. Only growth is refused. A tenant's resting blocks have a bound of the same
-// size, or it could use up networks.prefixes while one host is away.
+// Checks the quota for a network that gets a new block. Only growth is refused. A tenant's resting blocks have a bound
+// of the same size, because the tenant could otherwise use up networks.prefixes while one host is away.
 static int check_quota(const struct network_facts *f, const struct network *old, const struct network *network,
                        bool is_by_tenant, struct error *err)
 {
@@ -204,7 +205,7 @@ static int check_quota(const struct network_facts *f, const struct network *old,
 		tenant, (unsigned long long)resting.n_objects);
 }
 
-// ---- subnets that come ----
+// ---- added subnets ----
 
 static void set_grant(struct network *network, uint32_t i, uint64_t version)
 {
@@ -282,23 +283,20 @@ static int check_put(const struct network_facts *f, struct change *c, const stru
                      struct error *err)
 {
 	struct network *network = c->network;
-	int code = network_validate(network, err);
-	if (code != 0)
-		return code;
+	TRY(network_validate(network, err));
 	if (old != nullptr && (strcmp(old->name, network->name) != 0 || strcmp(old->tenant, network->tenant) != 0))
 		return error_set(err, ERR_CONFLICT, "network: \"%s\" has the same hash as another network; choose another name",
 		                 network->name);
 	if (old == nullptr && f->store->networks.n >= LIMIT_NETWORKS)
 		return error_set(err, ERR_LIMIT, "the site holds %d networks already, which is the limit", LIMIT_NETWORKS);
-	code = prefix_rules_check_routes(&f->store->settings, f->store->schema, network, err);
-	if (code == 0)
-		code = keep_blocks(old, network, err);
-	if (code == 0 && old != nullptr)
-		code = check_freed_blocks(f, c, old, err);
-	if (code != 0 || find_equal(network->blocks, network->n_blocks, &(struct ip_prefix){}) < 0)
-		return code;
-	code = check_quota(f, old, network, is_by_tenant, err);
-	return code != 0 ? code : check_rests(f, err);
+	TRY(prefix_rules_check_routes(&f->store->settings, f->store->schema, network, err));
+	TRY(keep_blocks(old, network, err));
+	if (old != nullptr)
+		TRY(check_freed_blocks(f, c, old, err));
+	if (find_equal(network->blocks, network->n_blocks, &(struct ip_prefix){}) < 0) // no subnet needs a new block
+		return 0;
+	TRY(check_quota(f, old, network, is_by_tenant, err));
+	return check_rests(f, err);
 }
 
 int network_rules_check(const struct network_facts *f, struct change *c, bool is_by_tenant, struct error *err)

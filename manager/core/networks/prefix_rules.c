@@ -1,5 +1,6 @@
 #include "manager/core/networks/prefix_rules.h"
 
+#include "common/base/scope.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/value_text.h"
@@ -57,17 +58,17 @@ int prefix_rules_check_pool(const struct cluster_settings *settings, const struc
 	return 0;
 }
 
-// Agents accept encapsulated packets from a mux's further sources, so a member must not have one either.
+// Checks that no address of a host or mux lies in networks.prefixes. This includes a mux's further sources, because
+// agents accept encapsulated packets from them, so no member may have such an address.
 static int check_node(const struct cluster_settings *settings, const struct node_info *node, struct error *err)
 {
-	int code = prefix_rules_check_addr(settings, &node->addr, "address", err);
-	if (code == 0)
-		code = prefix_rules_check_addr(settings, &node->addr6, "address6", err);
-	for (uint32_t i = 0; code == 0 && i < 2; i++)
-		code = prefix_rules_check_addr(settings, &node->outside.addrs[i], "outside", err);
-	for (uint32_t i = 0; code == 0 && i < node->n_encap_sources; i++)
-		code = prefix_rules_check_outside(settings, &node->encap_sources[i], "encap_sources", err);
-	return code;
+	TRY(prefix_rules_check_addr(settings, &node->addr, "address", err));
+	TRY(prefix_rules_check_addr(settings, &node->addr6, "address6", err));
+	for (uint32_t i = 0; i < 2; i++)
+		TRY(prefix_rules_check_addr(settings, &node->outside.addrs[i], "outside", err));
+	for (uint32_t i = 0; i < node->n_encap_sources; i++)
+		TRY(prefix_rules_check_outside(settings, &node->encap_sources[i], "encap_sources", err));
+	return 0;
 }
 
 static int check_manager(const struct cluster_settings *settings, const struct manager_info *m, struct error *err)
@@ -76,9 +77,8 @@ static int check_manager(const struct cluster_settings *settings, const struct m
 	for (uint32_t i = 0; i < 2; i++) {
 		struct ip_addr addr;
 		uint16_t port;
-		if (ip_endpoint_parse(endpoints[i], &addr, &port, nullptr) == 0 &&
-		    prefix_rules_check_addr(settings, &addr, i == 0 ? "manager.api" : "manager.raft", err) != 0)
-			return ERR_CONFLICT;
+		if (ip_endpoint_parse(endpoints[i], &addr, &port, nullptr) == 0)
+			TRY(prefix_rules_check_addr(settings, &addr, i == 0 ? "manager.api" : "manager.raft", err));
 	}
 	return 0;
 }
@@ -95,7 +95,7 @@ bool prefix_rules_is_listed(const struct vip_config *vip, const struct ip_prefix
 	return ip_prefix_contains(prefix, &vip->vm.dip);
 }
 
-// The put of an object that must stay outside the prefixes of `settings`.
+// Checks that a mux, host or manager that is put stays outside the network prefixes of `settings`.
 static int check_object(const struct cluster_settings *settings, const struct change *c, struct error *err)
 {
 	switch ((int)c->key.kind) {
@@ -140,7 +140,8 @@ static int check_blocks_stay(const struct store *store, const struct cluster_set
 	return 0;
 }
 
-// Would the new prefixes take an address of this object? A DIP inside the old prefixes is a member.
+// Returns true if the new prefixes would take an address of this object. A DIP inside the old prefixes is a member, and
+// so is not in the way.
 static bool is_in_the_way(const struct store *store, const struct cluster_settings *next, const struct change *c)
 {
 	if (c->key.kind == OBJECT_VIP) {
@@ -186,10 +187,9 @@ static int check_prefixes_are_free(const struct store *store, const struct clust
 static int check_settings(const struct store *store, const struct cluster_settings *next, struct error *err)
 {
 	for (uint32_t i = 0; i < next->n_host_prefixes; i++)
-		if (prefix_rules_check_outside(next, &next->host_prefixes[i], "hosts.prefixes", err) != 0)
-			return ERR_CONFLICT;
-	if (!covers_all(next, &store->settings) && check_blocks_stay(store, next, err) != 0)
-		return ERR_CONFLICT;
+		TRY(prefix_rules_check_outside(next, &next->host_prefixes[i], "hosts.prefixes", err));
+	if (!covers_all(next, &store->settings))
+		TRY(check_blocks_stay(store, next, err));
 	return covers_all(&store->settings, next) ? 0 : check_prefixes_are_free(store, next, err);
 }
 

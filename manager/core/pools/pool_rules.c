@@ -24,7 +24,7 @@ const struct vip_config *pool_next_vip(const struct store *store, const struct p
 	return nullptr;
 }
 
-// `next` is NULL for a deletion.
+// Checks that the pool keeps each address that it has given to a VIP. `next` is NULL for a deletion.
 static int check_vips_stay(const struct store *store, const struct pool *old, const struct pool *next,
                            struct error *err)
 {
@@ -83,8 +83,8 @@ int pool_rules_check_change(const struct store *store, const struct pool_index *
 	if (c->is_delete)
 		return old != nullptr ? check_vips_stay(store, old, nullptr, err) : refuse_unknown(c->key.name, err);
 	TRY(pool_validate(c->pool, err));
-	if (prefix_rules_check_pool(&store->settings, c->pool, err) != 0 || settle_revision(old, c->pool, err) != 0)
-		return ERR_CONFLICT;
+	TRY(prefix_rules_check_pool(&store->settings, c->pool, err));
+	TRY(settle_revision(old, c->pool, err));
 	if (old == nullptr && store->pools.n >= LIMIT_POOLS)
 		return error_set(err, ERR_LIMIT, "the site holds %d pools already, which is the limit", LIMIT_POOLS);
 	for (uint32_t i = 0; i < c->pool->n_ranges; i++) {
@@ -93,8 +93,8 @@ int pool_rules_check_change(const struct store *store, const struct pool_index *
 			return error_set(err, ERR_CONFLICT, "addresses: %s overlaps pool \"%s\"",
 			                 ADDR_RANGE_TEXT(&c->pool->ranges[i]), other->name);
 	}
-	if (c->pool->n_advertisements > 0 && check_none_is_direct(store, c->pool, err) != 0)
-		return ERR_CONFLICT;
+	if (c->pool->n_advertisements > 0)
+		TRY(check_none_is_direct(store, c->pool, err));
 	return old != nullptr ? check_vips_stay(store, old, c->pool, err) : 0;
 }
 
@@ -105,7 +105,7 @@ static unsigned long long whole_seconds(uint64_t ms)
 	return (ms + 999) / 1000;
 }
 
-// Until the next of these rests ends; 0: none goes on.
+// Returns the time until the next of these rests ends, or 0 if all have ended.
 static uint64_t wait_ms_of(const struct pool_request *r, const struct rest_span *span)
 {
 	return rest_span_n_resting(span) > 0 ? rest_span_at(span, span->first_resting)->until_ms - r->now_ms : 0;
@@ -206,7 +206,7 @@ static int refuse_hoarding(const struct pool_request *r, const struct rest_span 
 	                 rest_span_at(own, own->first)->tenant, rest_span_n_resting(own), why, advice);
 }
 
-// May the tenant hold one more address?
+// Checks that the tenant may hold one more address.
 static int check_share(const struct pool_request *r, const struct pool *pool, const struct vip_config *vip,
                        struct error *err)
 {
@@ -232,7 +232,8 @@ static bool is_eligible(const struct pool_request *r, const struct vip_config *v
 	return !vip_config_has_dip(vip, addr) && !is_reserved(r, addr);
 }
 
-// The address that has rested longest. As in pool_search_next, it is none that this command has freed.
+// Finds the address that has rested longest among those of the VIP's Kubernetes cluster. Like pool_search_next, this
+// function skips the addresses that the present command has freed.
 static bool find_addr_of_cluster(const struct pool_request *r, const struct pool_search *q,
                                  const struct vip_config *vip, struct ip_addr *ret_addr)
 {
@@ -277,7 +278,7 @@ int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struc
 
 // ---- VIPs ----
 
-// For a VIP that covers addresses which it did not have, whether it names a pool or not.
+// Checks a VIP that covers addresses which it did not have before, whether it names a pool or not.
 static int check_claim(const struct pool_request *r, const struct vip_config *vip, struct error *err)
 {
 	const struct ip_prefix prefix = vip_config_prefix(vip);
@@ -305,9 +306,9 @@ int pool_rules_check_membership(const struct pool_request *r, const struct vip_c
 	if (vip->pool[0] == '\0' || (old != nullptr && strcmp(old->pool, vip->pool) == 0))
 		return 0;
 	const struct pool *pool = store_lookup_pool(r->state->store, vip->pool);
-	const int code = check_admitted(r, pool, vip, err);
-	if (code != 0 || pool_has_addr(pool, &vip->vip))
-		return code;
+	TRY(check_admitted(r, pool, vip, err));
+	if (pool_has_addr(pool, &vip->vip))
+		return 0;
 	return error_set(err, ERR_CONFLICT, "pool: %s is not in pool \"%s\"%s", IP_ADDR_TEXT(&vip->vip), vip->pool,
 	                 old != nullptr ? "; a VIP keeps its address, so delete it to move it there" : "");
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/core/index/object_index.h"
 #include "manager/core/state/addr_list.h"
 
@@ -47,7 +48,7 @@ static void add_hosts_of_vip(struct host_search *s, const struct vip_config *vip
 	const struct store *store = &s->state->store;
 	const struct vip_history *history = store_lookup_history(store, &vip->vip);
 	struct history_walk walk = {};
-	struct addr_list dips = {};
+	SCOPED(addr_list_fini) struct addr_list dips = {};
 	for (const struct ip_addr *dip; history != nullptr && (dip = vip_history_next_dip(history, &walk)) != nullptr;)
 		if (may_look(s) && !vip_history_is_gone(history, dip))
 			s->code = addr_list_append(&dips, dip);
@@ -55,7 +56,6 @@ static void add_hosts_of_vip(struct host_search *s, const struct vip_config *vip
 		s->code = addr_list_of_dips(vip, &dips);
 	for (uint32_t i = 0; s->code == 0 && i < dips.n; i++)
 		add_host_of_dip(s, store_lookup_member(store, &vip->vip, &dips.items[i]));
-	addr_list_fini(&dips);
 }
 
 static void add_hosts_of_tenant(struct host_search *s, const char *tenant)
@@ -133,8 +133,7 @@ static int choose_hosts(struct connection_query *q, const struct sight *sight, s
 	struct host_search s = { .query = q, .state = sight->state };
 	uint32_t n_further = 0;
 	if (q->request.vip.addrs.is_set) {
-		if (add_hosts_of_address(&s, sight, &q->request.vip.addrs.prefix.addr, err) != 0)
-			return err->code;
+		TRY(add_hosts_of_address(&s, sight, &q->request.vip.addrs.prefix.addr, err));
 	} else if (!sight_is_whole(sight)) {
 		for (uint32_t i = 0; sight->grant != nullptr && i < sight->grant->n_tenants; i++)
 			add_hosts_of_tenant(&s, sight->grant->tenants[i].name);

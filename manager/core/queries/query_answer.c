@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/core/networks/dependencies.h"
 #include "manager/core/pools/pool_search.h"
 #include "manager/core/queries/query_keys.h"
@@ -25,7 +26,7 @@ struct selection {
 	bool is_short; // of memory
 };
 
-static void add(struct selection *s, struct object_key key)
+static void add_key(struct selection *s, struct object_key key)
 {
 	struct object_key *keys = memory_grow(s->keys, s->n, &s->capacity, sizeof *keys);
 	s->work += QUERY_OBJECT_WORK;
@@ -39,10 +40,10 @@ static void add(struct selection *s, struct object_key key)
 static void add_mark(struct selection *s, const struct store_mark *mark)
 {
 	if (mark != nullptr)
-		add(s, mark->key);
+		add_key(s, mark->key);
 }
 
-// The marks of an address whose names begin with `prefix`.
+// Adds an address's marks whose names begin with `prefix`.
 static void add_marks(struct selection *s, enum object_kind kind, const struct ip_addr *addr, const char *prefix)
 {
 	const struct paged_array *marks = store_objects(s->store, kind);
@@ -52,37 +53,38 @@ static void add_marks(struct selection *s, enum object_kind kind, const struct i
 		const struct object_key *key = &store_mark_at(marks, i)->key;
 		if (!ip_addr_equal(&key->addr, addr) || strncmp(key->name, prefix, strlen(prefix)) != 0)
 			break;
-		add(s, *key);
+		add_key(s, *key);
 	}
 }
 
-// A host that is gone comes unasked, since it may be revoked.
+// Adds a host if it is wanted. A host that is gone is added in any case, with its mark, since it may be revoked.
 static void add_host(struct selection *s, const char *name, bool is_wanted)
 {
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, name);
 	const struct store_mark *gone = store_lookup_mark(s->store, &key);
 	add_mark(s, gone);
 	if (is_wanted || gone != nullptr)
-		add(s, object_key_of_name(OBJECT_HOST, name));
+		add_key(s, object_key_of_name(OBJECT_HOST, name));
 }
 
 static void add_group(struct selection *s, const struct ip_addr *id)
 {
 	s->work += share_document_bytes(nullptr, store_lookup_group(s->store, id)) / BYTES_PER_WORK;
-	add(s, object_key_of_addr(OBJECT_GROUP, id));
+	add_key(s, object_key_of_addr(OBJECT_GROUP, id));
 }
 
-// NULL is fine. The members of a network follow one another, so most repetitions end here.
+// Adds a network, unless `network` is NULL. The members of a network follow one another, so the comparison with the
+// last network avoids most repetitions.
 static void add_network(struct selection *s, const struct network *network)
 {
 	if (network == nullptr || network == s->last_network)
 		return;
 	s->last_network = network;
 	s->work += network->n_routes * (uint32_t)sizeof *network->routes / BYTES_PER_WORK;
-	add(s, object_key_of_addr(OBJECT_NETWORK, &network->id));
+	add_key(s, object_key_of_addr(OBJECT_NETWORK, &network->id));
 }
 
-// Without its marks.
+// Adds a DIP and the related objects that the query asks for, but not the DIP's marks.
 static void add_dip(struct selection *s, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_address(s->store, addr);
@@ -91,24 +93,24 @@ static void add_dip(struct selection *s, const struct ip_addr *addr)
 	s->work++;
 	if (dip == nullptr || !(sight_is_whole(s->sight) || visibility_has_dip(s->sight, addr)))
 		return;
-	add(s, object_key_of_addr(OBJECT_DIP, addr));
+	add_key(s, object_key_of_addr(OBJECT_DIP, addr));
 	if ((s->with & WITH_NETWORK) != 0)
 		add_network(s, block_index_lookup(&s->sight->state->index.blocks, addr));
 	add_host(s, dip->host, (s->with & WITH_HOST) != 0);
 	if (dip->move.first_host[0] != '\0')
 		add_host(s, dip->move.first_host, (s->with & WITH_HOST) != 0);
 	if (policy != nullptr)
-		add(s, object_key_of_addr(OBJECT_DIP_POLICY, addr));
+		add_key(s, object_key_of_addr(OBJECT_DIP_POLICY, addr));
 	for (uint32_t i = 0; policy != nullptr && (s->with & WITH_GROUPS) != 0 && i < policy->n_groups; i++)
 		add_group(s, &policy->groups[i]);
 }
 
-// Each with the marks that count in this VIP.
+// Adds the VIP's DIPs, each with the marks that count in this VIP.
 static void add_dips_of(struct selection *s, const struct vip_config *vip)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char endpoints[NAME_BYTES];
-	struct addr_list dips = {};
+	SCOPED(addr_list_fini) struct addr_list dips = {};
 	text_format(endpoints, sizeof endpoints, "%s ", ip_addr_format(&vip->vip, text));
 	s->is_short |= addr_list_of_dips(vip, &dips) != 0;
 	for (uint32_t i = 0; i < dips.n; i++) {
@@ -120,7 +122,6 @@ static void add_dips_of(struct selection *s, const struct vip_config *vip)
 		add_mark(s, store_lookup_closed_port(s->store, &dips.items[i]));
 		add_marks(s, OBJECT_UNHEALTHY, &dips.items[i], endpoints);
 	}
-	addr_list_fini(&dips);
 }
 
 static uint32_t work_of_vip(const struct store *store, const struct ip_addr *vip)
@@ -132,12 +133,12 @@ static void add_vip(struct selection *s, const struct ip_addr *addr)
 {
 	const struct vip_history *history = (s->with & WITH_HISTORY) != 0 ? store_lookup_history(s->store, addr) : nullptr;
 	s->work += work_of_vip(s->store, addr);
-	add(s, object_key_of_addr(OBJECT_VIP, addr));
+	add_key(s, object_key_of_addr(OBJECT_VIP, addr));
 	add_marks(s, OBJECT_VIP_DIVERT, addr, "");
 	add_marks(s, OBJECT_VIP_BLACKHOLE, addr, "");
 	add_marks(s, OBJECT_BINDING, addr, "");
 	if (history != nullptr) {
-		add(s, object_key_of_addr(OBJECT_HISTORY, addr));
+		add_key(s, object_key_of_addr(OBJECT_HISTORY, addr));
 		s->work += vip_history_count_members(history) / 4;
 	}
 	const struct vip_config *vip = store_lookup_vip(s->store, addr);
@@ -176,7 +177,7 @@ static void add_dependencies(struct selection *s, const struct network *network)
 		add_dip(s, &d.dip);
 		add_mark(s, store_lookup_closed_port(s->store, &d.dip));
 		if (d.route == nullptr)
-			add(s, object_key_of_addr(OBJECT_VIP, &d.dip));
+			add_key(s, object_key_of_addr(OBJECT_VIP, &d.dip));
 	}
 }
 
@@ -196,15 +197,15 @@ static void add_found(struct selection *s, const struct object_key *key)
 	} else if (key->kind == OBJECT_HOST_GONE) {
 		add_gone_host(s, key);
 	} else {
-		add(s, *key);
+		add_key(s, *key);
 		if (key->kind == OBJECT_POOL) // the leader adds its usage
 			s->work += 2 * POOL_FREE_COUNTED;
 		if (key->kind == OBJECT_MUX)
-			add(s, object_key_of_name(OBJECT_MUX_DRAIN, key->name));
+			add_key(s, object_key_of_name(OBJECT_MUX_DRAIN, key->name));
 	}
 }
 
-// The tests that cost as much as the VIP is large.
+// Applies the query's tests of a VIP's health, whose cost grows with the size of the VIP.
 static bool has_wanted_health(struct cluster_state *state, const struct query *q, struct selection *s,
                               const struct ip_addr *vip)
 {
@@ -297,15 +298,13 @@ int query_answer(struct cluster_state *state, const struct identity *who, const 
 	struct selection s = { .sight = &sight, .store = &state->store, .with = q->with };
 	struct query_answer a = { .page.is_selected = true };
 	struct query_keys keys;
-	int code = query_keys_init(&keys, &sight, q, err);
-	if (code != 0)
-		return code;
-	add(&s, (struct object_key){ .kind = OBJECT_CLUSTER });
-	add(&s, (struct object_key){ .kind = OBJECT_SETTINGS });
-	add(&s, (struct object_key){ .kind = OBJECT_KEYS });
+	TRY(query_keys_init(&keys, &sight, q, err));
+	add_key(&s, (struct object_key){ .kind = OBJECT_CLUSTER });
+	add_key(&s, (struct object_key){ .kind = OBJECT_SETTINGS });
+	add_key(&s, (struct object_key){ .kind = OBJECT_KEYS });
 	select_page(state, &keys, &s, &a);
 	query_keys_fini(&keys);
-	code = s.is_short ? ERR_NO_MEMORY : copy_objects(&s, &a.objects);
+	const int code = s.is_short ? ERR_NO_MEMORY : copy_objects(&s, &a.objects);
 	memory_free(s.keys);
 	if (code != 0) {
 		change_list_fini(&a.objects);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "manager/core/networks/dependencies.h"
 #include "manager/core/state/dirty_vips.h"
@@ -41,7 +42,7 @@ static bool has_addr_key(enum object_kind kind)
 	return object_type_of(kind)->addr != NO_PART;
 }
 
-// ---- a tenant's own ----
+// ---- a tenant's own objects ----
 
 static bool add_own(struct addr_list *list, const struct ip_addr *addr)
 {
@@ -63,19 +64,23 @@ static bool add_of_tenant(const struct cluster_state *s, enum object_kind kind, 
 	const struct addr_index *index = index_of_tenants(s, kind);
 	const uint64_t key = addr_index_key_of_name(tenant);
 	const uint32_t n = addr_index_count(index, key);
-	bool fits = n <= QUERY_OWN_MAX;
-	for (uint32_t i = 0; fits && i < n; i++)
-		fits = add_own(list, addr_index_at(index, key, i));
+	if (n > QUERY_OWN_MAX)
+		return false;
+	for (uint32_t i = 0; i < n; i++)
+		if (!add_own(list, addr_index_at(index, key, i)))
+			return false;
+	if (kind != OBJECT_DIP)
+		return true;
 	uint32_t at = 0;
-	for (const struct vip_config *vip;
-	     fits && kind == OBJECT_DIP && (vip = cluster_state_next_vip_of(s, tenant, &at)) != nullptr;) {
-		struct addr_list dips = {};
-		fits = at <= QUERY_OWN_MAX && addr_list_of_dips(vip, &dips) == 0;
-		for (uint32_t i = 0; fits && i < dips.n; i++)
-			fits = add_own(list, &dips.items[i]);
-		addr_list_fini(&dips);
+	for (const struct vip_config *vip; (vip = cluster_state_next_vip_of(s, tenant, &at)) != nullptr;) {
+		SCOPED(addr_list_fini) struct addr_list dips = {};
+		if (at > QUERY_OWN_MAX || addr_list_of_dips(vip, &dips) != 0)
+			return false;
+		for (uint32_t i = 0; i < dips.n; i++)
+			if (!add_own(list, &dips.items[i]))
+				return false;
 	}
-	return fits;
+	return true;
 }
 
 static bool add_in_prefix(const struct paged_array *dips, const struct ip_prefix *prefix, struct addr_list *list)
@@ -97,18 +102,16 @@ bool query_keys_list_own(const struct sight *sight, enum object_kind kind, struc
 {
 	const struct store *store = &sight->state->store;
 	const struct grant *g = sight->grant;
-	struct addr_list list = {};
+	SCOPED(addr_list_fini) struct addr_list list = {};
 	bool fits = sight->role == IDENTITY_TENANT && (vip_versions_cover(kind) || kind == OBJECT_DIP);
 	for (uint32_t i = 0; fits && g != nullptr && i < g->n_tenants; i++)
 		fits = add_of_tenant(sight->state, kind, g->tenants[i].name, &list);
 	for (uint32_t i = 0; fits && g != nullptr && kind == OBJECT_DIP && i < g->n_dips; i++)
 		fits = add_in_prefix(&store->dips, &g->dips[i], &list) && add_in_prefix(&store->stopped, &g->dips[i], &list);
-	if (!fits) {
-		addr_list_fini(&list);
+	if (!fits)
 		return false;
-	}
 	addr_list_make_set(&list);
-	*ret_list = list;
+	*ret_list = TAKE(list);
 	return true;
 }
 
@@ -127,9 +130,9 @@ static int list_keys(struct query_keys *k)
 			addr = &network->id;
 		const struct vip_config *vip = q->kind == OBJECT_VIP ? store_match_vip(&s->store, addr) : nullptr;
 		const struct dip_info *dip = q->kind == OBJECT_DIP ? cluster_state_lookup_via(s, addr) : nullptr;
-		if (addr_list_append(&k->list, vip != nullptr && sight_has_vip(k->sight, &vip->vip) ? &vip->vip : addr) != 0 ||
-		    (dip != nullptr && visibility_has_dip(k->sight, &dip->dip) && addr_list_append(&k->list, &dip->dip) != 0))
-			return ERR_NO_MEMORY;
+		TRY(addr_list_append(&k->list, vip != nullptr && sight_has_vip(k->sight, &vip->vip) ? &vip->vip : addr));
+		if (dip != nullptr && visibility_has_dip(k->sight, &dip->dip))
+			TRY(addr_list_append(&k->list, &dip->dip));
 	}
 	addr_list_make_set(&k->list);
 	return 0;
@@ -150,29 +153,27 @@ static int list_named_networks(struct query_keys *k, const struct addr_list *nam
 	return 0;
 }
 
-// VIPs and rests both begin with their address.
+// Lists the objects that have the query's names. The structs of VIPs and of rests both begin with their address.
 static int list_named(struct query_keys *k)
 {
 	const struct pool_index *x = &k->sight->state->index.pools;
 	const struct query *q = k->query;
-	struct addr_list ids = {};
-	int code = 0;
+	SCOPED(addr_list_fini) struct addr_list ids = {};
 	k->has_list = true;
-	for (uint32_t i = 0; code == 0 && i < q->n_addrs; i++)
-		code = addr_list_append(&ids, &q->addrs[i]);
+	for (uint32_t i = 0; i < q->n_addrs; i++)
+		TRY(addr_list_append(&ids, &q->addrs[i]));
 	addr_list_make_set(&ids);
-	if (code == 0 && q->kind == OBJECT_NETWORK)
-		code = list_named_networks(k, &ids);
+	if (q->kind == OBJECT_NETWORK)
+		TRY(list_named_networks(k, &ids));
 	for (uint32_t i = 0; q->kind != OBJECT_NETWORK && i < ids.n; i++) {
 		struct object_walk walk =
 			object_index_at(q->kind == OBJECT_VIP ? &x->named_vips : &x->named_rests, &ids.items[i]);
-		for (const struct ip_addr *addr; code == 0 && (addr = object_walk_next(&walk)) != nullptr;)
+		for (const struct ip_addr *addr; (addr = object_walk_next(&walk)) != nullptr;)
 			if (visibility_has_key(k->sight, &(struct object_key){ .kind = q->kind, .addr = *addr }))
-				code = addr_list_append(&k->list, addr);
+				TRY(addr_list_append(&k->list, addr));
 	}
-	addr_list_fini(&ids);
 	addr_list_make_set(&k->list);
-	return code;
+	return 0;
 }
 
 static int list_changed_networks(struct query_keys *k, struct error *err)
@@ -266,7 +267,7 @@ static bool has_outside_address(const struct store *store)
 	return false;
 }
 
-// Spares a search that can find nothing.
+// Returns true if the query cannot find anything, which spares the search.
 static bool has_none(const struct sight *sight, const struct query *q)
 {
 	const enum object_kind kind = q->kind;
@@ -280,8 +281,7 @@ static bool has_none(const struct sight *sight, const struct query *q)
 
 int query_keys_init(struct query_keys *k, const struct sight *sight, const struct query *q, struct error *err)
 {
-	if (check_query(q, err) != 0)
-		return ERR_INVALID;
+	TRY(check_query(q, err));
 	*k = (struct query_keys){ .sight = sight, .query = q, .is_over = has_none(sight, q) };
 	if (query_matcher_init(&k->matcher, &q->filter, err) != 0)
 		return error_prefix(err, "selector: ");
@@ -332,7 +332,7 @@ static bool seek_store(const struct store *store, const struct object_key *from,
 	return true;
 }
 
-// The first member of the network that is not below `from`.
+// Finds the first member of the network that is not below `from`.
 static bool seek_member(const struct store *store, const struct network *network, const struct object_key *from,
                         struct object_key *ret_key)
 {
@@ -350,7 +350,7 @@ static bool seek_member(const struct store *store, const struct network *network
 	return is_found;
 }
 
-static bool seek(struct query_keys *k, struct object_key *ret_key)
+static bool seek_next_key(struct query_keys *k, struct object_key *ret_key)
 {
 	const struct store *store = &k->sight->state->store;
 	const struct ip_addr *addr;
@@ -373,7 +373,8 @@ static bool seek(struct query_keys *k, struct object_key *ret_key)
 
 // ---- selectors ----
 
-// How many leading bytes of the address keep its text from beginning with `prefix`, whatever the others are. 0: it begins so.
+// Returns how many leading bytes of the address keep its text from beginning with `prefix`, whatever the other bytes
+// are. Returns 0 if the text does begin with `prefix`.
 static size_t find_mismatch(const struct ip_addr *addr, const char *prefix)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -464,7 +465,7 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 	return true;
 }
 
-// Goes behind all addresses that have the same first bytes. False: there is none.
+// Moves *addr past all addresses that have the same first `n_bytes` bytes. Returns false if no address follows them.
 static bool skip_addrs(struct ip_addr *addr, size_t n_bytes)
 {
 	memset(addr->bytes + n_bytes, 0, sizeof *addr - n_bytes);
@@ -485,7 +486,7 @@ void query_keys_skip_name(char name[NAME_BYTES])
 
 bool query_keys_next(struct query_keys *k, struct object_key *ret_key, bool *ret_is_selected)
 {
-	if (k->is_over || !seek(k, ret_key))
+	if (k->is_over || !seek_next_key(k, ret_key))
 		return false;
 	const void *object = store_lookup(&k->sight->state->store, ret_key);
 	const bool is_match = object != nullptr && is_meant(k, ret_key, object);

@@ -1,22 +1,21 @@
 #include "manager/core/queries/vip_grade_counts.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/core/queries/query_answer.h"
 #include "manager/core/state/dirty_vips.h"
 
 static int grade_some(struct cluster_state *state)
 {
-	int code = 0;
 	const struct ip_addr *addr;
-	for (uint32_t work = 0;
-	     code == 0 && work < QUERY_PAGE_WORK && (addr = dirty_vips_next_ungraded(state)) != nullptr;) {
+	for (uint32_t work = 0; work < QUERY_PAGE_WORK && (addr = dirty_vips_next_ungraded(state)) != nullptr;) {
 		const struct vip_config *vip = store_lookup_vip(&state->store, addr);
 		work += QUERY_OBJECT_WORK;
 		for (uint32_t i = 0; i < vip->n_endpoints; i++)
 			work += vip->endpoints[i].n_dips;
-		code = dirty_vips_grade(state, vip);
+		TRY(dirty_vips_grade(state, vip));
 	}
-	return code;
+	return 0;
 }
 
 // The tenants that a reader sees, as keys, so that the pass over all entries needs no look-up in the store.
@@ -34,7 +33,7 @@ static bool has_key(const struct tenant_keys *keys, uint64_t key)
 	return keys->has_all;
 }
 
-// Returns the number of their VIPs.
+// Collects the keys of the tenants that the reader sees. Returns the number of these tenants' VIPs.
 static uint32_t find_tenants(const struct sight *sight, struct tenant_keys *keys)
 {
 	const struct grant *g = sight->role == IDENTITY_TENANT ? sight->grant : nullptr;
@@ -105,9 +104,9 @@ static int count_failing(const struct sight *sight, const struct traffic_judge *
 int vip_grade_counts_collect(struct cluster_state *state, const struct sight *sight, const struct traffic_judge *judge,
                              struct traffic_findings *reply)
 {
-	const int code = grade_some(state);
-	if (code != 0 || dirty_vips_next_ungraded(state) != nullptr)
-		return code;
+	TRY(grade_some(state));
+	if (dirty_vips_next_ungraded(state) != nullptr)
+		return 0;
 	reply->items = memory_array(VIP_COUNTS_EXAMPLES, sizeof *reply->items);
 	reply->census.worst = memory_array(VIP_COUNTS_WORST_MAX, sizeof *reply->census.worst);
 	if (reply->items == nullptr || reply->census.worst == nullptr)

@@ -1,12 +1,13 @@
-// Which ranges a pool grants next.
+// Chooses the ranges that a pool grants next.
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 #include "manager/core/snat/snat_pool_parts.h"
 
 #define FREED_RUNS_TRIED 128 // for one grant; bounds its cost in a pool of many small runs
 
 // ---- the scrambled order ----
 
-// Of an odd number, modulo 2^32: Newton's iteration doubles the right bits.
+// Returns the inverse of an odd number modulo 2^32. Each step of Newton's iteration doubles the number of correct bits.
 static uint32_t inverse_of(uint32_t odd)
 {
 	uint32_t inverse = odd;
@@ -103,30 +104,29 @@ static bool place_run(const struct snat_pool *p, const struct snat_spans *set, u
 
 static int choose_run(const struct snat_pool *p, uint32_t n, struct snat_now now, struct snat_span *ret_span)
 {
-	struct snat_spans open;
 	if (place_run(p, &p->unused, n, ret_span))
 		return 0;
-	int code = snat_spans_copy(&p->unused, &open);
+	SCOPED(snat_spans_fini) struct snat_spans open = {};
+	TRY(snat_spans_copy(&p->unused, &open));
 	bool fits = false;
-	for (uint32_t i = 0; code == 0 && !fits && i < FREED_RUNS_TRIED && is_ripe(p, i, now); i++) {
+	for (uint32_t i = 0; !fits && i < FREED_RUNS_TRIED && is_ripe(p, i, now); i++) {
 		const struct snat_span span = p->freed.items[i].span;
-		code = snat_spans_insert(&open, span);
-		fits = code == 0 && snat_span_length(open.items[snat_spans_find(&open, span.first)]) >= n;
+		TRY(snat_spans_insert(&open, span));
+		fits = snat_span_length(open.items[snat_spans_find(&open, span.first)]) >= n;
 	}
 	if (!fits || !place_run(p, &open, n, ret_span))
 		*ret_span = longest_of(&open);
-	snat_spans_fini(&open);
-	return code;
+	return 0;
 }
 
 // ---- grants ----
 
-// Takes a span of unused and freed ranges out of both.
-static int take(struct snat_pool *p, struct snat_span span)
+// Removes a span from the pool's unused ranges and from its freed ones. The span may have ranges of both kinds.
+static int take_span(struct snat_pool *p, struct snat_span span)
 {
 	const uint32_t n_left = p->n_unused + p->n_freed - snat_span_length(span);
-	int code = snat_pool_take_unused(p, span);
-	for (uint32_t i = 0; code == 0 && p->n_unused + p->n_freed > n_left;) {
+	TRY(snat_pool_take_unused(p, span));
+	for (uint32_t i = 0; p->n_unused + p->n_freed > n_left;) {
 		struct snat_freed run = p->freed.items[i];
 		struct snat_freed rest[2];
 		uint32_t n_rest = 0;
@@ -143,9 +143,9 @@ static int take(struct snat_pool *p, struct snat_span span)
 			run.span.end = span.end;
 		}
 		p->n_freed -= snat_span_length(run.span);
-		code = SNAT_SPLICE(&p->freed, i, 1, rest, n_rest);
+		TRY(SNAT_SPLICE(&p->freed, i, 1, rest, n_rest));
 	}
-	return code;
+	return 0;
 }
 
 bool snat_pool_has_room(const struct snat_pool *p, struct snat_now now)
@@ -159,13 +159,13 @@ int snat_pool_grant(struct snat_pool *p, struct snat_holder *holder, uint32_t n_
 	struct snat_held run = { .dip = holder->demand.dip, .granted_ms = now.ms, .epoch = epoch };
 	if (!snat_pool_has_room(p, now))
 		return ERR_LIMIT;
+	const uint32_t n = n_ranges < p->n_ranges ? n_ranges : p->n_ranges - 1; // ports have 16 bits
 	if (!now.has_runs)
 		run.span = choose_range(p);
-	else if (choose_run(p, n_ranges < p->n_ranges ? n_ranges : p->n_ranges - 1, now, &run.span) !=
-	         0) // ports have 16 bits
-		return ERR_NO_MEMORY;
-	if (take(p, run.span) != 0 || snat_pool_hold(p, holder, &run) != 0)
-		return ERR_NO_MEMORY;
+	else
+		TRY(choose_run(p, n, now, &run.span));
+	TRY(take_span(p, run.span));
+	TRY(snat_pool_hold(p, holder, &run));
 	*ret_run = snat_pool_lease_of(p, &run);
 	return 0;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 struct snat_view {
 	struct snat_image head; // without lists
@@ -12,16 +13,14 @@ struct snat_view {
 
 int snat_view_create(const struct snat_state *s, struct snat_view **ret_view)
 {
-	struct snat_view *view = memory_array(1, sizeof *view);
-	if (view == nullptr || paged_array_copy(&s->pools, &view->pools) != 0) {
-		memory_free(view);
+	SCOPED_MEMORY struct snat_view *view = memory_array(1, sizeof *view);
+	if (view == nullptr || paged_array_copy(&s->pools, &view->pools) != 0)
 		return ERR_NO_MEMORY;
-	}
 	view->head = (struct snat_image){ .version = s->version, .clock_ms = s->clock_ms, .next_epoch = s->next_epoch };
 	for (uint32_t i = 0; i < view->pools.n; i++)
 		((struct snat_pool *)paged_array_at(&view->pools, i))->n_refs++;
 	snat_log_share(&s->log, &view->log);
-	*ret_view = view;
+	*ret_view = TAKE(view);
 	return 0;
 }
 
@@ -49,16 +48,16 @@ static int append_held(const struct snat_pool *pool, struct lease_list *list)
 static int get_pool(const struct snat_pool *pool, struct snat_image *image)
 {
 	struct lease run;
-	int code = append_held(pool, &image->held);
-	for (uint32_t at = 0; code == 0 && snat_pool_next_freed(pool, &at, &run);)
-		code = lease_list_append(&image->freed, &run);
-	for (uint32_t i = 0; code == 0 && i < pool->holders.n; i++)
+	TRY(append_held(pool, &image->held));
+	for (uint32_t at = 0; snat_pool_next_freed(pool, &at, &run);)
+		TRY(lease_list_append(&image->freed, &run));
+	for (uint32_t i = 0; i < pool->holders.n; i++)
 		if (pool->holders.items[i].demand.asked_ms != 0)
-			code = snat_demand_list_append(&image->demands, &pool->holders.items[i].demand);
-	return code;
+			TRY(snat_demand_list_append(&image->demands, &pool->holders.items[i].demand));
+	return 0;
 }
 
-// Ascending by DIP, and each DIP once.
+// Sorts the demands by DIP, and keeps one for each DIP.
 static void sort_demands(struct snat_demand_list *list)
 {
 	if (list->n == 0)
@@ -73,18 +72,13 @@ static void sort_demands(struct snat_demand_list *list)
 
 int snat_view_get_image(const struct snat_view *view, struct snat_image *ret_image)
 {
-	struct snat_image image = view->head;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < view->pools.n; i++)
-		code = get_pool(paged_array_at(&view->pools, i), &image);
-	for (uint32_t i = 0; code == 0 && i < view->log.n; i++)
-		code = lease_list_append(&image.log, snat_log_at(&view->log, i));
-	if (code != 0) {
-		snat_image_fini(&image);
-		return code;
-	}
+	SCOPED(snat_image_fini) struct snat_image image = view->head;
+	for (uint32_t i = 0; i < view->pools.n; i++)
+		TRY(get_pool(paged_array_at(&view->pools, i), &image));
+	for (uint32_t i = 0; i < view->log.n; i++)
+		TRY(lease_list_append(&image.log, snat_log_at(&view->log, i)));
 	sort_demands(&image.demands);
-	*ret_image = image;
+	*ret_image = TAKE(image);
 	return 0;
 }
 

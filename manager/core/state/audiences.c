@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/objects/covered.h"
 #include "manager/core/state/cluster_state.h"
 #include "manager/core/state/sharing_rules.h"
@@ -14,7 +15,7 @@ static void keep_code(struct audiences *a, int code)
 		a->topics.code = code;
 }
 
-// The hosts that have a part in an attached DIP, from *i = 0; NULL after the last.
+// Iterates over the hosts that have a part in an attached DIP, starting with *i = 0. Returns NULL after the last host.
 static const char *next_host(const struct dip_info *dip, uint32_t *i)
 {
 	if (dip == nullptr)
@@ -31,7 +32,7 @@ bool audiences_has_via(const struct topic *vip, const struct ip_addr *dip)
 	return vip != nullptr && addr_list_has(&vip->vias, dip);
 }
 
-static void publish(struct audiences *a, struct topic *t, struct object_key key)
+static void publish_key(struct audiences *a, struct topic *t, struct object_key key)
 {
 	if (t != a->single[TOPIC_FASTPATH_VMS] || audiences_have_fastpath(&a->settings))
 		topics_append(&a->topics, t, ENTRY_OBJECT, &key);
@@ -48,9 +49,9 @@ static bool set_member(struct audiences *a, enum audiences_set set, const struct
 	return was_member;
 }
 
-// ---- what hosts follow ----
+// ---- the topics that hosts follow ----
 
-static void follow(struct audiences *a, struct topic *cause, struct topic *host, struct topic_id id)
+static void follow_topic(struct audiences *a, struct topic *cause, struct topic *host, struct topic_id id)
 {
 	struct topic *t = topics_ref(&a->topics, id);
 	topics_follow(&a->topics, host, t, &cause->causes);
@@ -64,17 +65,17 @@ static void refresh_host(struct cluster_state *s, struct topic *host)
 	const struct node_info *node = store_lookup_host(&s->store, name);
 	uint32_t i = 0;
 	if (node != nullptr)
-		follow(a, host, host, topic_id_of_name(TOPIC_NODE, name));
+		follow_topic(a, host, host, topic_id_of_name(TOPIC_NODE, name));
 	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, name, &i)) != nullptr;) {
 		const struct dip_policy *policy = store_lookup_policy(&s->store, &dip->dip);
 		uint32_t k = 0;
 		if (policy != nullptr && policy->tenant[0] != '\0')
-			follow(a, host, host, topic_id_of_name(TOPIC_TENANT, policy->tenant));
+			follow_topic(a, host, host, topic_id_of_name(TOPIC_TENANT, policy->tenant));
 		if (node != nullptr && outside_addr_for(&node->outside, &dip->dip) != nullptr)
 			topics_follow(&a->topics, host, audiences_addresses(a, &dip->dip), &host->causes);
 		for (const char *peer; (peer = next_host(dip, &k)) != nullptr;)
 			if (strcmp(peer, name) != 0)
-				follow(a, host, host, topic_id_of_name(TOPIC_NODE, peer));
+				follow_topic(a, host, host, topic_id_of_name(TOPIC_NODE, peer));
 	}
 }
 
@@ -124,7 +125,7 @@ static void add_member(const struct vip_refresh *r, const struct ip_addr *addr, 
 		if (is_held && is_owned && vip_config_is_fastpath_vm(r->vip))
 			topics_follow(&a->topics, host, a->single[TOPIC_FASTPATH_VMS], &t->causes);
 		if (is_held && is_owned && r->has_access_lists)
-			follow(a, t, host, topic_id_of_name(TOPIC_TENANT, r->vip->tenant));
+			follow_topic(a, t, host, topic_id_of_name(TOPIC_TENANT, r->vip->tenant));
 		topics_unref(&a->topics, host);
 	}
 }
@@ -151,10 +152,10 @@ static void publish_difference(struct audiences *a, struct topic *t, const struc
 {
 	for (uint32_t i = 0; i < old->n; i++)
 		if (!addr_list_has(new, &old->items[i]))
-			publish(a, t, object_key_of_addr(OBJECT_DIP, &old->items[i]));
+			publish_key(a, t, object_key_of_addr(OBJECT_DIP, &old->items[i]));
 	for (uint32_t i = 0; i < new->n; i++)
 		if (!addr_list_has(old, &new->items[i]))
-			publish(a, t, object_key_of_addr(OBJECT_DIP, &new->items[i]));
+			publish_key(a, t, object_key_of_addr(OBJECT_DIP, &new->items[i]));
 }
 
 static void refresh_vip(struct cluster_state *s, struct topic *t)
@@ -162,8 +163,7 @@ static void refresh_vip(struct cluster_state *s, struct topic *t)
 	struct audiences *a = &s->audiences;
 	const struct vip_config *vip = store_lookup_vip(&s->store, &t->id.vip);
 	const struct addr_list none = {};
-	struct addr_list old_vias = t->vias;
-	t->vias = none;
+	SCOPED(addr_list_fini) struct addr_list old_vias = TAKE(t->vias);
 	if (vip != nullptr)
 		add_members(s, t, vip);
 	publish_difference(a, t, &old_vias, &t->vias);
@@ -173,13 +173,13 @@ static void refresh_vip(struct cluster_state *s, struct topic *t)
 	publish_difference(a, peers, t->is_fastpath_peer ? &old_vias : &none, is_peer ? &t->vias : &none);
 	if (is_peer != t->is_fastpath_peer) {
 		(void)set_member(a, SET_FASTPATH_VMS, &t->id.vip, is_peer);
-		publish(a, peers, object_key_of_addr(OBJECT_VIP, &t->id.vip));
+		publish_key(a, peers, object_key_of_addr(OBJECT_VIP, &t->id.vip));
 	}
 	t->is_fastpath_peer = is_peer;
-	addr_list_fini(&old_vias);
 }
 
-// The topic of a host or VIP, which lives at least until it is refreshed. NULL: out of memory.
+// Marks the topic of a host or VIP for a refresh, and keeps it alive at least until then. Returns the topic, or NULL if
+// out of memory.
 static struct topic *make_stale(struct audiences *a, struct topic_id id)
 {
 	struct topic *t = topics_lookup(&a->topics, id);
@@ -212,7 +212,7 @@ static void refresh_stale(struct cluster_state *s)
 	}
 }
 
-// ---- what the prefixes cover ----
+// ---- the objects that the prefixes cover ----
 
 struct uncovered {
 	bool was;
@@ -309,12 +309,13 @@ static bool are_same_prefixes(const struct ip_prefix *a, uint32_t n_a, const str
 	return n_a == n_b;
 }
 
-static void reset(struct audiences *a, enum topic_kind kind)
+static void reset_topic(struct audiences *a, enum topic_kind kind)
 {
 	topics_append(&a->topics, a->single[kind], ENTRY_RESET, nullptr);
 }
 
-// Other prefixes may add or take away most objects of a topic. A snapshot is then no larger than a delta.
+// Resets the topics that changed settings affect. New prefixes may add or take away most objects of a topic, and a
+// snapshot is then no larger than a delta.
 static void follow_settings(struct cluster_state *s)
 {
 	struct audiences *a = &s->audiences;
@@ -337,20 +338,20 @@ static void follow_settings(struct cluster_state *s)
 		is_other |= u.was != u.is;
 	}
 	if (is_other)
-		reset(a, TOPIC_UNCOVERED);
+		reset_topic(a, TOPIC_UNCOVERED);
 	for (int is_ip6 = 0; are_dips_other && is_ip6 < 2; is_ip6++)
 		if (audiences_next_address(&s->store, old, is_ip6, &(uint32_t){ 0 }) != nullptr ||
 		    audiences_next_address(&s->store, new, is_ip6, &(uint32_t){ 0 }) != nullptr)
-			reset(a, is_ip6 ? TOPIC_ADDRESSES6 : TOPIC_ADDRESSES4);
+			reset_topic(a, is_ip6 ? TOPIC_ADDRESSES6 : TOPIC_ADDRESSES4);
 	if (audiences_have_fastpath(old) != audiences_have_fastpath(new))
-		reset(a, TOPIC_FASTPATH_VMS);
+		reset_topic(a, TOPIC_FASTPATH_VMS);
 	if (is_raised) // agents learn the schema with an update
 		topics_append(&a->topics, a->single[TOPIC_CLUSTER], ENTRY_VERSION, nullptr);
 }
 
 // ---- commands ----
 
-// The key is published if the command is accepted.
+// Notes a key, which is published in the topic if the command is accepted.
 static void add_note(struct audiences *a, struct topic_id id, struct object_key key)
 {
 	struct audiences_note *notes = memory_grow(a->notes, a->n_notes, &a->capacity, sizeof *notes);
@@ -383,8 +384,8 @@ static void note_sharing(struct cluster_state *s, const struct dip_info *dip)
 		           object_key_of(OBJECT_DIP, dip));
 }
 
-// Notes the topics that a DIP, policy, group or network is in now. They depend on its content, so this runs before and
-// after a change.
+// Notes the topics that a DIP, policy, group or network is in now. The topics depend on the object's content, so this
+// function runs before and after a change.
 static void note_topics(struct cluster_state *s, const struct object_key *key)
 {
 	struct audiences *a = &s->audiences;
@@ -447,15 +448,15 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 	return a->topics.code;
 }
 
-// `key`: the VIP, its history, or one of its DIPs.
+// Marks a VIP's topic as stale, and publishes `key` in it. The key is that of the VIP, its history, or one of its DIPs.
 static void touch_vip(struct audiences *a, const struct ip_addr *vip, struct object_key key)
 {
 	struct topic *t = make_stale(a, topic_id_of_vip(vip));
 	if (t == nullptr || (key.kind == OBJECT_DIP && !audiences_has_via(t, &key.addr)))
 		return;
-	publish(a, t, key);
+	publish_key(a, t, key);
 	if (t->is_fastpath_peer && key.kind != OBJECT_HISTORY)
-		publish(a, a->single[TOPIC_FASTPATH_VMS], key);
+		publish_key(a, a->single[TOPIC_FASTPATH_VMS], key);
 }
 
 static void touch_dip(struct cluster_state *s, const struct object_key *key)
@@ -464,7 +465,7 @@ static void touch_dip(struct cluster_state *s, const struct object_key *key)
 	const struct uncovered u = index_via(s, key->addr);
 	uint32_t i = 0;
 	if (u.was || u.is)
-		publish(a, a->single[TOPIC_UNCOVERED], *key);
+		publish_key(a, a->single[TOPIC_UNCOVERED], *key);
 	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &key->addr, &i)) != nullptr;)
 		touch_vip(a, &vip->vip, *key);
 	i = 0;
@@ -477,12 +478,12 @@ static void touch_host(struct cluster_state *s, const struct object_key *key)
 	struct audiences *a = &s->audiences;
 	const struct uncovered u = index_host(s, key->name);
 	if (u.was || u.is)
-		publish(a, a->single[TOPIC_UNCOVERED], *key);
+		publish_key(a, a->single[TOPIC_UNCOVERED], *key);
 	add_note(a, topic_id_of_name(TOPIC_NODE, key->name), *key);
 	(void)make_stale(a, topic_id_of_name(TOPIC_HOST, key->name));
 }
 
-static void touch(struct cluster_state *s, const struct object_key *key)
+static void touch_object(struct cluster_state *s, const struct object_key *key)
 {
 	struct audiences *a = &s->audiences;
 	note_topics(s, key);
@@ -496,7 +497,7 @@ static void touch(struct cluster_state *s, const struct object_key *key)
 		touch_vip(a, &key->addr, object_key_of_addr(OBJECT_VIP, &key->addr));
 	else if (key->kind == OBJECT_CLUSTER || key->kind == OBJECT_SETTINGS || key->kind == OBJECT_KEYS ||
 	         key->kind == OBJECT_MUX || key->kind == OBJECT_MANAGER || audiences_is_manager_standing(key))
-		publish(a, a->single[TOPIC_CLUSTER], *key);
+		publish_key(a, a->single[TOPIC_CLUSTER], *key);
 }
 
 static int finish_version(struct cluster_state *s)
@@ -514,15 +515,15 @@ int audiences_commit(struct cluster_state *s, const struct touched_list *touched
 	struct audiences *a = &s->audiences;
 	a->topics.version = s->store.version;
 	for (uint32_t i = 0; i < touched->n; i++)
-		touch(s, &touched->items[i].key);
+		touch_object(s, &touched->items[i].key);
 	// No host needs a group while the cluster has no policy.
 	for (uint32_t i = 0; a->has_policies != (s->store.policies.n > 0) && i < s->store.groups.n; i++) {
 		const struct security_group *group = store_group(&s->store, i);
-		publish(a, topics_lookup(&a->topics, topic_id_of_name(TOPIC_TENANT, group->tenant)),
-		        object_key_of_addr(OBJECT_GROUP, &group->id));
+		publish_key(a, topics_lookup(&a->topics, topic_id_of_name(TOPIC_TENANT, group->tenant)),
+		            object_key_of_addr(OBJECT_GROUP, &group->id));
 	}
 	for (uint32_t i = 0; i < a->n_notes; i++) {
-		publish(a, a->notes[i].topic, a->notes[i].key);
+		publish_key(a, a->notes[i].topic, a->notes[i].key);
 		if (a->notes[i].topic->id.kind == TOPIC_HOST)
 			(void)make_stale(a, a->notes[i].topic->id);
 	}

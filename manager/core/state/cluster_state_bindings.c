@@ -1,18 +1,22 @@
 // A VIP's use of a DIP is bound to the DIP's owner (docs/adr/019-owners.md).
 //
-// A pair without a mark is bound to the DIP's present tenant. If the DIP has none, an operator wrote the pair, and it follows the first one.
-// A pair gets a mark when that would be wrong: a tenant wrote it for a DIP that is not its own, the DIP's tenant changed, or the DIP was deleted.
-// Its cause is the name of the tenant's certificate that made it, if any: a DIP without a tenant is that one's by the prefixes of its grant.
+// A pair without a mark is bound to the DIP's present tenant. If the DIP has no tenant, an operator wrote the pair, and
+// the pair follows the DIP's first tenant. A pair gets a mark when that would be wrong: a tenant wrote the pair for a
+// DIP that is not its own, the DIP's tenant changed, or the DIP was deleted. If a tenant's certificate made the mark,
+// the mark's cause is that certificate's name, because a DIP without a tenant belongs to the certificate through the
+// prefixes of its grant.
 //
 // Most pairs that a tenant writes have a DIP without a tenant, and would all get the same mark. From SCHEMA_STAYS on,
 // one common mark of the VIP, with an empty name, stands for them: it is the mark of each unmarked pair whose DIP has
 // no tenant. A VIP has it only while an operator has written no such pair.
 //
-// Marks are bounded by the pairs in VIPs and their histories. Cost: the pairs of the DIPs and VIPs that a command changes.
+// Marks are bounded by the pairs in VIPs and their histories.
+// Cost: the pairs of the DIPs and VIPs that a command changes.
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
 #include "common/model/replay/old_schemas.h"
@@ -50,7 +54,7 @@ static const struct store_mark *lookup_common(const struct store *store, const s
 	return store_lookup_mark(store, &key);
 }
 
-// The pair's own mark, or the common one if that stands for it.
+// Returns the pair's own mark, or the VIP's common mark if that stands for the pair.
 static const struct store_mark *effective_mark_of(const struct binder *b, const struct pair *pair)
 {
 	const struct store_mark *own = mark_of(b, pair);
@@ -59,20 +63,21 @@ static const struct store_mark *effective_mark_of(const struct binder *b, const 
 	return lookup_common(&b->state->store, &pair->vip->vip);
 }
 
-// This change is not reported to nodes: only a change of is_disowned concerns them.
-static void replace(struct binder *b, struct change *c)
+// Applies a change without reporting it to nodes, because only a change of is_disowned concerns them.
+static void apply_silently(struct binder *b, struct change *c)
 {
 	if (b->code == 0)
 		b->code = cluster_state_replace(b->state, c);
 }
 
-static void touch(struct binder *b, struct change *c)
+static void apply_and_report(struct binder *b, struct change *c)
 {
 	if (b->code == 0)
 		b->code = cluster_state_touch(b->state, c, b->progress);
 }
 
-// `tenant`: what it is bound to from now on; NULL: what it was.
+// Adds a pair to be evaluated. `tenant` is the tenant to which the pair is bound from now on, or NULL if its binding
+// stays.
 static void add_pair(struct binder *b, struct pair pair, const char *tenant)
 {
 	struct pair *pairs = memory_grow(b->pairs, b->n, &b->capacity, sizeof *pairs);
@@ -91,7 +96,7 @@ static void add_pair(struct binder *b, struct pair pair, const char *tenant)
 	text_copy(put.mark.tenant, sizeof put.mark.tenant, tenant);
 	if (b->progress->author.role == IDENTITY_TENANT)
 		text_copy(put.mark.cause, sizeof put.mark.cause, b->progress->author.name);
-	replace(b, &put);
+	apply_silently(b, &put);
 }
 
 // Gives a pair without a mark a copy of its VIP's common one, if there is any.
@@ -99,7 +104,8 @@ static void copy_common(struct binder *b, const struct pair *pair)
 {
 	const struct store_mark *common = lookup_common(&b->state->store, &pair->vip->vip);
 	if (common != nullptr && mark_of(b, pair) == nullptr)
-		replace(b, &(struct change){ .key = object_key_of_binding(&pair->vip->vip, &pair->dip), .mark = common->info });
+		apply_silently(
+			b, &(struct change){ .key = object_key_of_binding(&pair->vip->vip, &pair->dip), .mark = common->info });
 }
 
 // ---- DIPs that change their owner ----
@@ -113,7 +119,8 @@ static void add_pair_of_dip(struct binder *b, struct pair pair, enum dip_event e
 	add_pair(b, pair, event == DIP_LEAVES_OWNER && mark_of(b, &pair) == nullptr ? former : nullptr);
 }
 
-// `former`: of DIP_LEAVES_OWNER. Thousands of VIPs of one command may name the same DIP.
+// Adds the pairs of a DIP, but only once for each event, because thousands of VIPs of one command may name the same
+// DIP. For DIP_LEAVES_OWNER, `former` is the DIP's former tenant.
 static void add_dip(struct binder *b, const struct ip_addr *dip, enum dip_event event, const char *former)
 {
 	const struct cluster_state *s = b->state;
@@ -128,7 +135,7 @@ static void add_dip(struct binder *b, const struct ip_addr *dip, enum dip_event 
 		add_pair_of_dip(b, (struct pair){ store_lookup_vip(&s->store, &h->vip), *dip }, event, former);
 }
 
-// Policies come first: they say whose a DIP was before the command.
+// Policies come first, because they say which tenant owned a DIP before the command.
 static void add_changed_dips(struct binder *b)
 {
 	const struct store *store = &b->state->store;
@@ -150,7 +157,8 @@ static void add_changed_dips(struct binder *b)
 	}
 }
 
-// No index has the pairs that common marks stand for.
+// Adds the pairs of the prefix's DIPs that have no tenant. The DIPs must be walked, because no index has the pairs that
+// common marks stand for.
 static void add_tenantless(struct binder *b, const struct paged_array *dips, const struct ip_prefix *prefix)
 {
 	const struct store *store = &b->state->store;
@@ -210,7 +218,7 @@ static void list_dips(struct binder *b, const struct vip_config *vip, struct add
 		b->code = addr_list_of_dips(vip, dips);
 }
 
-// The DIPs of a document, which may be NULL, and of the history that its VIP has now, as a set.
+// Lists, as a set, the DIPs of a document, which may be NULL, and those of the history that its VIP has now.
 static int list_used_dips(const struct store *store, const struct ip_addr *vip, const struct vip_config *config,
                           struct addr_list *dips)
 {
@@ -221,7 +229,8 @@ static int list_used_dips(const struct store *store, const struct ip_addr *vip, 
 	return config != nullptr ? addr_list_of_dips(config, dips) : 0;
 }
 
-// The pairs from before this change that a common mark stands for, or would.
+// Lists the DIPs of the pairs from before this change that a common mark stands for, or would stand for if the VIP had
+// one.
 static void list_unmarked(struct binder *b, const struct vip_config *old, const struct vip_config *vip,
                           struct addr_list *dips)
 {
@@ -236,7 +245,8 @@ static void list_unmarked(struct binder *b, const struct vip_config *old, const 
 	dips->n = n;
 }
 
-// The author is about to write a pair whose DIP has no tenant. Returns whether the VIP has a common mark afterwards.
+// Adds or removes the VIP's common mark before the author writes a pair whose DIP has no tenant. Returns true if the
+// VIP has a common mark afterwards.
 static bool update_common(struct binder *b, const struct vip_config *old, const struct vip_config *vip)
 {
 	const struct identity *author = &b->progress->author;
@@ -244,7 +254,7 @@ static bool update_common(struct binder *b, const struct vip_config *old, const 
 	if (is_wanted == (lookup_common(&b->state->store, &vip->vip) != nullptr))
 		return is_wanted;
 	struct change c = { .key = object_key_of_addr(OBJECT_BINDING, &vip->vip), .is_delete = !is_wanted };
-	struct addr_list unmarked = {};
+	SCOPED(addr_list_fini) struct addr_list unmarked = {};
 	c.mark.since_ms = b->progress->now_ms;
 	text_copy(c.mark.cause, sizeof c.mark.cause, author->name);
 	list_unmarked(b, old, vip, &unmarked);
@@ -252,20 +262,20 @@ static bool update_common(struct binder *b, const struct vip_config *old, const 
 	for (uint32_t i = 0; !is_wanted && i < unmarked.n; i++)
 		copy_common(b, &(struct pair){ vip, unmarked.items[i] });
 	if (has_common || !is_wanted)
-		replace(b, &c);
-	addr_list_fini(&unmarked);
+		apply_silently(b, &c);
 	return has_common;
 }
 
-// A document that is applied again, or changed elsewhere, says nothing about the pairs that it had.
+// Adds the pairs that the author has newly written. A document that is applied again, or changed elsewhere, says
+// nothing about the pairs that it already had.
 static void add_written(struct binder *b, const struct vip_config *old, const struct vip_config *vip)
 {
 	const bool is_by_tenant = b->progress->author.role == IDENTITY_TENANT;
-	struct addr_list dips = {};
-	struct addr_list kept = {};
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	SCOPED(addr_list_fini) struct addr_list kept = {};
 	bool is_updated = false;
 	bool has_common = false;
-	if (vip->network[0] != '\0') // all that it lists can only ever be its tenant's
+	if (vip->network[0] != '\0') // the DIPs of a network can only ever belong to its tenant
 		return;
 	if (!is_by_tenant && store_binding_of(&b->state->store, &vip->vip, 0) == nullptr)
 		return;
@@ -287,12 +297,10 @@ static void add_written(struct binder *b, const struct vip_config *old, const st
 		else if (is_by_tenant && strcmp(owner, vip->tenant) != 0)
 			add_pair(b, pair, owner[0] != '\0' ? vip->tenant : "");
 		else if (left != nullptr && owner[0] == '\0' && address_rules_find_rival(b->state, vip, &pair.dip) == nullptr)
-			touch(b, &(struct change){ .key = left->key, .is_delete = true });
+			apply_and_report(b, &(struct change){ .key = left->key, .is_delete = true });
 		else if (left != nullptr)
 			add_pair(b, pair, owner);
 	}
-	addr_list_fini(&dips);
-	addr_list_fini(&kept);
 }
 
 static void add_changed_vips(struct binder *b)
@@ -311,38 +319,38 @@ static void add_changed_vips(struct binder *b)
 	}
 }
 
-// Pairs from before the upgrade go on. But an address that no VM has may be left over from a deleted one.
+// Pairs from before the upgrade stay valid. But an address that no VM has may be left over from a deleted VM.
 static void add_upgraded(struct binder *b)
 {
 	const struct store *store = &b->state->store;
 	for (uint32_t i = 0; i < store->vips.n; i++) {
-		struct addr_list dips = {};
+		SCOPED(addr_list_fini) struct addr_list dips = {};
 		list_dips(b, store_vip(store, i), &dips);
 		for (uint32_t k = 0; k < dips.n; k++)
 			if (store_lookup_address(store, &dips.items[k]) == nullptr)
 				add_pair_of_dip(b, (struct pair){ store_vip(store, i), dips.items[k] }, DIP_LEAVES_OWNER, "");
-		addr_list_fini(&dips);
 	}
 }
 
 // ---- evaluation ----
 
-// What the VIP's probes found, and its tenant's drain of all VIPs, say nothing about the next owner's VM.
+// Deletes the results of the VIP's probes of the DIP, and a tenant's drain of the DIP in all VIPs. They say nothing
+// about the next owner's VM.
 static void drop_marks(struct binder *b, const struct pair *pair)
 {
 	const struct object_key of_all = object_key_of_addr(OBJECT_DRAIN, &pair->dip);
 	const struct store_mark *drain = store_lookup_mark(&b->state->store, &of_all);
 	if (drain != nullptr && !drain->info.is_of_operator)
-		touch(b, &(struct change){ .key = of_all, .is_delete = true });
+		apply_and_report(b, &(struct change){ .key = of_all, .is_delete = true });
 	for (uint32_t i = 0; i < pair->vip->n_endpoints; i++) {
 		const struct store_mark *mark =
 			store_lookup_unhealthy(&b->state->store, &pair->dip, &pair->vip->vip, &pair->vip->endpoints[i]);
 		if (mark != nullptr)
-			touch(b, &(struct change){ .key = mark->key, .is_delete = true });
+			apply_and_report(b, &(struct change){ .key = mark->key, .is_delete = true });
 	}
 }
 
-// The VIP's tenant sees the event, so it does not name the DIP's.
+// The VIP's tenant sees the event, so the event does not name the DIP's tenant.
 static void set_disowned(struct binder *b, const struct pair *pair, struct change *put, bool is_disowned)
 {
 	char vip[IP_ADDR_TEXT_BYTES];
@@ -353,7 +361,7 @@ static void set_disowned(struct binder *b, const struct pair *pair, struct chang
 			: event_make(EVENT_DIP_DISOWNED_OVER, vip, "it may use DIP %s again", put->key.name);
 	put->mark.is_disowned = is_disowned;
 	put->mark.since_ms = b->progress->now_ms;
-	touch(b, put);
+	apply_and_report(b, put);
 	if (is_disowned)
 		drop_marks(b, pair);
 	if (b->code == 0 && vip_config_has_dip(pair->vip, &pair->dip))
@@ -388,7 +396,7 @@ static bool is_granted_away(const struct cluster_state *s, const struct pair *pa
 	return is_away;
 }
 
-static void judge(struct binder *b, const struct pair *pair, bool may_restore)
+static void evaluate_pair(struct binder *b, const struct pair *pair, bool may_restore)
 {
 	if (store_lookup_address(&b->state->store, &pair->dip) == nullptr)
 		return;
@@ -407,7 +415,7 @@ static void judge(struct binder *b, const struct pair *pair, bool may_restore)
 	if (c.mark.is_disowned)
 		set_disowned(b, pair, &c, false);
 	if (owner[0] != '\0')
-		replace(b, &(struct change){ .key = c.key, .is_delete = true });
+		apply_silently(b, &(struct change){ .key = c.key, .is_delete = true });
 }
 
 int cluster_state_bind(struct cluster_state *s, struct progress *p)
@@ -425,9 +433,9 @@ int cluster_state_bind(struct cluster_state *s, struct progress *p)
 		add_upgraded(&b);
 	// A DIP is translated to one VIP only, so the former owner's VIP must yield first.
 	for (uint32_t i = 0; i < b.n; i++)
-		judge(&b, &b.pairs[i], false);
+		evaluate_pair(&b, &b.pairs[i], false);
 	for (uint32_t i = 0; i < b.n; i++)
-		judge(&b, &b.pairs[i], true);
+		evaluate_pair(&b, &b.pairs[i], true);
 	memory_free(b.pairs);
 	addr_index_fini(&b.added);
 	return b.code;
@@ -439,11 +447,12 @@ int cluster_state_unbind(struct cluster_state *s, const struct ip_addr *vip)
 	const struct object_key first = object_key_of_addr(OBJECT_BINDING, vip);
 	const struct vip_config *config = store_lookup_vip(&s->store, vip);
 	const uint32_t n_kept = config != nullptr && lookup_common(&s->store, vip) != nullptr;
-	struct addr_list used = {};
+	SCOPED(addr_list_fini) struct addr_list used = {};
 	if (store_binding_of(&s->store, vip, n_kept) == nullptr)
 		return 0;
-	int code = config != nullptr ? list_used_dips(&s->store, vip, config, &used) : 0;
-	for (uint32_t i = store_seek(all, &first) + n_kept; code == 0 && i < all->n;) {
+	if (config != nullptr)
+		TRY(list_used_dips(&s->store, vip, config, &used));
+	for (uint32_t i = store_seek(all, &first) + n_kept; i < all->n;) {
 		const struct store_mark *mark = store_mark_at(all, i);
 		struct ip_addr dip;
 		if (!ip_addr_equal(&mark->key.addr, vip))
@@ -451,8 +460,7 @@ int cluster_state_unbind(struct cluster_state *s, const struct ip_addr *vip)
 		if (ip_addr_parse(mark->key.name, &dip, nullptr) == 0 && addr_list_has(&used, &dip))
 			i++;
 		else
-			code = cluster_state_replace(s, &(struct change){ .key = mark->key, .is_delete = true });
+			TRY(cluster_state_replace(s, &(struct change){ .key = mark->key, .is_delete = true }));
 	}
-	addr_list_fini(&used);
-	return code;
+	return 0;
 }

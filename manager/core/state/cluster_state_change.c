@@ -1,6 +1,7 @@
 // One change of a command: the author's rights first, then the rules.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"
@@ -19,12 +20,12 @@ int cluster_state_check_rights(const struct cluster_state *s, const struct chang
 {
 	if (p->author.role == IDENTITY_NONE)
 		return 0;
-	const int code = rights_check_change(&s->store, &p->author, c, err);
+	TRY(rights_check_change(&s->store, &p->author, c, err));
 	const struct network *network = block_index_lookup(&s->index.blocks, &c->key.addr);
-	return code != 0 || network == nullptr ? code : rights_check_member(&s->store, &p->author, c, network, err);
+	return network == nullptr ? 0 : rights_check_member(&s->store, &p->author, c, network, err);
 }
 
-// "vm1.100" is a VLAN on the card of "vm1".
+// Returns the length of the NIC's name in an interface's name. For example, "vm1.100" is a VLAN on the NIC "vm1".
 static size_t card_length(const char *interface)
 {
 	const char *dot = interface[0] != '/' ? strrchr(interface, '.') : nullptr;
@@ -75,30 +76,28 @@ static int take_stop(struct cluster_state *s, struct change *c, struct progress 
 static int stop_stale(struct cluster_state *s, const struct dip_info *asked, struct progress *p, struct error *err)
 {
 	struct change stop;
-	int code = 0;
-	while (code == 0 && run_rules_find_stale(s, asked, &stop))
-		code = take_stop(s, &stop, p, err);
-	return code;
+	while (run_rules_find_stale(s, asked, &stop))
+		TRY(take_stop(s, &stop, p, err));
+	return 0;
 }
 
 static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
 
-// `policy` follows the start in its command. If there is none, the present policy changes here.
+// Clears options in a DIP's policy. `policy` is the change that follows the VM's start in the same command. If it is
+// NULL, this function changes the present policy itself.
 static int clear_options(struct cluster_state *s, const struct ip_addr *dip, uint8_t options, struct change *policy,
                          struct progress *p, struct error *err)
 {
 	const struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, dip);
-	struct change present;
 	if (policy != nullptr) {
 		run_rules_clear_policy(options, policy);
 		return 0;
 	}
+	SCOPED(change_fini) struct change present = {};
 	if (store_get_change(&s->store, &key, &present) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	run_rules_clear_policy(options, &present);
-	const int code = take_other(s, &present, p, err);
-	change_fini(&present);
-	return code;
+	return take_other(s, &present, p, err);
 }
 
 static int take_attachment(struct cluster_state *s, struct change *c, struct change *policy, struct progress *p,
@@ -112,18 +111,16 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
 	if (!ip_addr_is_unspecified(&last.dip))
 		old = &last;
 	const uint8_t omitted = is_start ? run_rules_note_options(&s->store, old, &c->dip, policy) : 0;
-	int code = cluster_state_check_rights(s, c, p, err);
-	if (code == 0 && is_start && run_rules_declare(&s->store, old, &c->dip, policy) != 0)
-		code = error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0 && is_start)
-		code = stop_stale(s, &c->dip, p, err);
-	if (code == 0)
-		code = run_rules_resolve_put(s, &c->dip, err);
-	if (code == 0)
-		code = cluster_state_put(s, c, p, err);
-	if (code == 0)
-		code = cluster_state_put_member_policy(s, &c->key.addr, p, err);
-	return code != 0 || omitted == 0 ? code : clear_options(s, &c->key.addr, omitted, policy, p, err);
+	TRY(cluster_state_check_rights(s, c, p, err));
+	if (is_start) {
+		if (run_rules_declare(&s->store, old, &c->dip, policy) != 0)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		TRY(stop_stale(s, &c->dip, p, err));
+	}
+	TRY(run_rules_resolve_put(s, &c->dip, err));
+	TRY(cluster_state_put(s, c, p, err));
+	TRY(cluster_state_put_member_policy(s, &c->key.addr, p, err));
+	return omitted == 0 ? 0 : clear_options(s, &c->key.addr, omitted, policy, p, err);
 }
 
 static int check_new_machine(const struct cluster_state *s, const struct ip_addr *dip, const struct progress *p,
@@ -136,21 +133,21 @@ static int check_new_machine(const struct cluster_state *s, const struct ip_addr
 	return site_size_check_room(&s->store, SITE_DIPS, err);
 }
 
-// A shared host takes its own DIPs along.
+// Puts or deletes a host. A shared host's own DIPs change with it.
 static int put_host(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	struct change dips[MACHINE_CHANGES_MAX];
 	const uint32_t n = machine_rules_derive(&s->store, c, dips);
-	int code = cluster_state_put(s, c, p, err);
-	for (uint32_t i = 0; code == 0 && i < n; i++) {
-		code = dips[i].is_delete ? 0 : check_new_machine(s, &dips[i].key.addr, p, err);
-		if (code == 0)
-			code = cluster_state_put(s, &dips[i], p, err);
+	TRY(cluster_state_put(s, c, p, err));
+	for (uint32_t i = 0; i < n; i++) {
+		if (!dips[i].is_delete)
+			TRY(check_new_machine(s, &dips[i].key.addr, p, err));
+		TRY(cluster_state_put(s, &dips[i], p, err));
 	}
-	return code;
+	return 0;
 }
 
-// `user`: the host or mux that is to have the address, or "".
+// Takes the address from a host that only claims it. `user` is the host or mux that is to have the address, or "".
 static int drop_claim(struct cluster_state *s, const struct ip_addr *addr, const char *user, struct progress *p,
                       struct error *err)
 {
@@ -160,12 +157,12 @@ static int drop_claim(struct cluster_state *s, const struct ip_addr *addr, const
 	struct change put = { .key = object_key_of(OBJECT_HOST, host), .node = *host };
 	struct change no_policy = { .key = object_key_of_addr(OBJECT_DIP_POLICY, addr), .is_delete = true };
 	node_info_drop_claim(&put.node);
-	const int code = put_host(s, &put, p, err);
-	return code != 0 ? code : cluster_state_put(s, &no_policy, p, err);
+	TRY(put_host(s, &put, p, err));
+	return cluster_state_put(s, &no_policy, p, err);
 }
 
 // A tenant's host gives up an address that it only claims when a change uses the address. If the change is refused
-// afterwards, this is taken back with it.
+// afterwards, the host gets its claim back.
 static int drop_claims(struct cluster_state *s, const struct change *c, struct progress *p, struct error *err)
 {
 	const struct ip_addr *addrs[2] = { &c->key.addr, &c->key.addr };
@@ -182,8 +179,8 @@ static int drop_claims(struct cluster_state *s, const struct change *c, struct p
 	} else if (c->key.kind != OBJECT_VIP) {
 		return 0;
 	}
-	const int code = drop_claim(s, addrs[0], user, p, err);
-	return code != 0 ? code : drop_claim(s, addrs[1], user, p, err);
+	TRY(drop_claim(s, addrs[0], user, p, err));
+	return drop_claim(s, addrs[1], user, p, err);
 }
 
 // An author without the right to the change must not learn whose address it is.
@@ -199,17 +196,16 @@ static int check_machines(const struct cluster_state *s, const struct change *c,
 
 static int end_access(struct cluster_state *s, const struct change *c, struct progress *p, struct error *err)
 {
-	struct change_list ended = {};
-	int code = access_rules_list_ended(&s->store, c, p->now_ms, &ended);
-	if (code != 0)
-		error_set(err, ERR_NO_MEMORY, "out of memory");
-	for (uint32_t i = 0; code == 0 && i < ended.n; i++)
-		code = cluster_state_put(s, &ended.items[i], p, err);
-	change_list_fini(&ended);
-	return code;
+	SCOPED(change_list_fini) struct change_list ended = {};
+	if (access_rules_list_ended(&s->store, c, p->now_ms, &ended) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t i = 0; i < ended.n; i++)
+		TRY(cluster_state_put(s, &ended.items[i], p, err));
+	return 0;
 }
 
-// Only its agent says which prefixes a host announces. A client would drop them, and the locators with them.
+// Keeps a host's announced prefixes, because only the host's agent may set them. A client would drop them, and the
+// locators with them.
 static void keep_prefixes(const struct store *store, struct node_info *host)
 {
 	const struct node_info *old = store_lookup_host(store, host->name);
@@ -229,31 +225,27 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 	if (c->key.kind == OBJECT_DRAIN && !c->is_delete)
 		c->mark.is_of_operator = !replays_before(&s->store, SCHEMA_OWNERS) && p->author.role == IDENTITY_OPERATOR;
 	bool is_step;
-	int code = move_rules_resolve(s, &p->author, c, &is_step, err);
-	if (code == 0 && !(is_step && is_agent))
-		code = cluster_state_check_rights(s, c, p, err);
-	if (code == 0 && c->key.kind == OBJECT_NETWORK)
+	TRY(move_rules_resolve(s, &p->author, c, &is_step, err));
+	if (!(is_step && is_agent))
+		TRY(cluster_state_check_rights(s, c, p, err));
+	if (c->key.kind == OBJECT_NETWORK)
 		return cluster_state_take_network(s, c, p, err);
-	if (code == 0 && c->key.kind == OBJECT_BLOCK_REST && c->is_delete)
+	if (c->key.kind == OBJECT_BLOCK_REST && c->is_delete)
 		return cluster_state_end_block_rest(s, c, p, err);
 	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
-	if (code == 0 && c->key.kind == OBJECT_DIP_POLICY)
-		code = member_rules_complete_policy(&networks, c, err);
-	if (code == 0 && !is_step)
-		code = cluster_state_check_with_pools(s, c, p, err);
-	if (code == 0)
-		code = cluster_state_fit_drain(s, c, p, err);
-	if (code == 0)
-		code = end_access(s, c, p, err);
+	if (c->key.kind == OBJECT_DIP_POLICY)
+		TRY(member_rules_complete_policy(&networks, c, err));
+	if (!is_step)
+		TRY(cluster_state_check_with_pools(s, c, p, err));
+	TRY(cluster_state_fit_drain(s, c, p, err));
+	TRY(end_access(s, c, p, err));
 	struct change ended;
-	if (code == 0 && join_rules_find_ended(&s->store, c, &ended))
-		code = cluster_state_put(s, &ended, p, err);
-	if (code == 0 && c->key.kind == OBJECT_HOST)
-		return put_host(s, c, p, err);
-	return code != 0 ? code : cluster_state_put(s, c, p, err);
+	if (join_rules_find_ended(&s->store, c, &ended))
+		TRY(cluster_state_put(s, &ended, p, err));
+	return c->key.kind == OBJECT_HOST ? put_host(s, c, p, err) : cluster_state_put(s, c, p, err);
 }
 
-// The first change appends the others. Only the leader itself proposes a join.
+// Takes one change of a join. The first change appends the others. Only the leader itself proposes a join.
 static int take_of_join(struct cluster_state *s, struct change_list *changes, uint32_t i, struct progress *p,
                         struct error *err)
 {
@@ -266,7 +258,8 @@ static int take_of_join(struct cluster_state *s, struct change_list *changes, ui
 	return object_is_of_trust(c->key.kind) ? cluster_state_put(s, c, p, err) : take_other(s, c, p, err);
 }
 
-// A host frees an address because the VM's definition is gone, and that may come back. Others mean what they say.
+// Turns a stop into a deletion. A host frees an address because the VM's definition is gone, and that definition may
+// come back, so the policy is kept. For other authors, the deletion is final.
 static int free_address(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const bool may_return = p->author.role == IDENTITY_AGENT && c->dip.move.frees_address;
