@@ -2,17 +2,18 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/limits.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/state_index.h"
 #include "manager/core/trust/share.h"
 #include "manager/clients/documents/vip_network.h"
 
-// After the first failure nothing more is asked.
+// A series of queries that fill one store. After the first failure, no further query is sent.
 struct fetch {
 	struct client *client;
 	struct store *state;
-	struct addr_list keys; // of the next ask_keys
+	struct addr_list keys; // for the next call of ask_keys
 	uint32_t n_keys_to_merge;
 	int code;
 	struct error *err;
@@ -26,7 +27,7 @@ int config_fetch_network_of(struct client *c, const struct vip_config *vip, stru
 	return client_query_more(c, query_addr(OBJECT_NETWORK, QUERY_KEY, &id, 0), state, err);
 }
 
-static void ask(struct fetch *f, struct query query)
+static void fetch_query(struct fetch *f, struct query query)
 {
 	if (f->code == 0)
 		f->code = client_query_more(f->client, query, f->state, f->err);
@@ -44,12 +45,11 @@ static void add_key(struct fetch *f, const struct ip_addr *addr)
 
 static void add_dips(struct fetch *f, const struct vip_config *vip)
 {
-	struct addr_list dips = {};
+	SCOPED(addr_list_fini) struct addr_list dips = {};
 	if (f->code == 0 && vip != nullptr && addr_list_of_dips(vip, &dips) != 0)
 		f->code = error_set(f->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < dips.n; i++)
 		add_key(f, &dips.items[i]);
-	addr_list_fini(&dips);
 }
 
 static void add_network(struct fetch *f, const struct vip_config *vip)
@@ -64,21 +64,21 @@ static void ask_keys(struct fetch *f, enum object_kind kind, uint32_t with)
 {
 	addr_list_make_set(&f->keys);
 	if (f->keys.n > 0)
-		ask(f, (struct query){
-				   .kind = kind, .by = QUERY_KEY, .with = with, .n_addrs = f->keys.n, .addrs = f->keys.items });
+		fetch_query(f, (struct query){
+						   .kind = kind, .by = QUERY_KEY, .with = with, .n_addrs = f->keys.n, .addrs = f->keys.items });
 	addr_list_fini(&f->keys);
 }
 
-// Those of the keys, and those that --prune may delete.
+// Fetches the documents with the collected keys, and those that --prune may delete.
 static void ask_documents(struct fetch *f, enum object_kind kind, const struct config_scope *scope)
 {
 	if (scope->prunes && kind == OBJECT_VIP && scope->owner != nullptr) {
-		ask(f, query_name(kind, QUERY_OWNER, scope->owner, WITH_HISTORY));
+		fetch_query(f, query_name(kind, QUERY_OWNER, scope->owner, WITH_HISTORY));
 	} else if (scope->prunes && scope->tenant == nullptr) {
 		f->keys.n = 0;
-		ask(f, query_all(kind, WITH_HISTORY));
+		fetch_query(f, query_all(kind, WITH_HISTORY));
 	} else if (scope->prunes) {
-		ask(f, query_name(kind, QUERY_TENANT, scope->tenant, WITH_HISTORY));
+		fetch_query(f, query_name(kind, QUERY_TENANT, scope->tenant, WITH_HISTORY));
 	}
 	ask_keys(f, kind, WITH_HISTORY);
 }
@@ -109,7 +109,7 @@ int config_fetch_documents(struct client *c, const struct config_set *set, const
 	if (set->has_networks || f.keys.n > 0)
 		ask_documents(&f, OBJECT_NETWORK, scope);
 	if (set->has_pools)
-		ask(&f, query_all(OBJECT_POOL, 0));
+		fetch_query(&f, query_all(OBJECT_POOL, 0));
 	return f.code;
 }
 
@@ -162,13 +162,13 @@ int config_fetch_pools(struct client *c, const struct change_list *changes, stru
 		if (store_lookup_vip(state, &change->key.addr) == nullptr)
 			add_key(&f, &change->key.addr);
 	}
-	// No id is an address, so each selector finds only what is meant for it.
+	// No id is an address, so each selector matches only the keys that are meant for it.
 	struct query named = { .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = f.keys.n, .addrs = f.keys.items };
 	if (f.keys.n > 0) {
-		ask(&f, query_all(OBJECT_POOL, 0));
-		ask(&f, named);
+		fetch_query(&f, query_all(OBJECT_POOL, 0));
+		fetch_query(&f, named);
 		named.kind = OBJECT_REST;
-		ask(&f, named);
+		fetch_query(&f, named);
 	}
 	ask_keys(&f, OBJECT_REST, 0);
 	return f.code;
@@ -182,9 +182,9 @@ int config_fetch_members(struct client *c, const struct change_list *changes, st
 		    store_lookup_group(state, &changes->items[i].key.addr) != nullptr)
 			add_key(&f, &changes->items[i].key.addr);
 	if (f.keys.n > CONFIG_FETCH_CHANGES_MAX)
-		ask(&f, query_all(OBJECT_DIP, WITH_POLICY | WITH_GROUPS));
+		fetch_query(&f, query_all(OBJECT_DIP, WITH_POLICY | WITH_GROUPS));
 	for (uint32_t i = 0; f.keys.n <= CONFIG_FETCH_CHANGES_MAX && i < f.keys.n; i++)
-		ask(&f, query_addr(OBJECT_DIP, QUERY_GROUP, &f.keys.items[i], WITH_POLICY | WITH_GROUPS));
+		fetch_query(&f, query_addr(OBJECT_DIP, QUERY_GROUP, &f.keys.items[i], WITH_POLICY | WITH_GROUPS));
 	addr_list_fini(&f.keys);
 	return f.code;
 }
@@ -192,28 +192,28 @@ int config_fetch_members(struct client *c, const struct change_list *changes, st
 static void ask_conflicts_of_vip(struct fetch *f, const struct vip_config *vip)
 {
 	if (store_lookup_vip(f->state, &vip->vip) == nullptr) {
-		ask(f, query_addr(OBJECT_DIP, QUERY_KEY, &vip->vip, 0));
-		ask(f, query_addr(OBJECT_VIP, QUERY_DIP, &vip->vip, 0));
-		ask(f, query_addr(OBJECT_HOST, QUERY_OUTSIDE, &vip->vip, 0));
+		fetch_query(f, query_addr(OBJECT_DIP, QUERY_KEY, &vip->vip, 0));
+		fetch_query(f, query_addr(OBJECT_VIP, QUERY_DIP, &vip->vip, 0));
+		fetch_query(f, query_addr(OBJECT_HOST, QUERY_OUTSIDE, &vip->vip, 0));
 	}
 	if (vip_config_has_vm(vip))
-		ask(f, query_addr(OBJECT_VIP, QUERY_DIP, &vip->vm.dip, 0));
+		fetch_query(f, query_addr(OBJECT_VIP, QUERY_DIP, &vip->vm.dip, 0));
 	add_dips(f, vip);
 }
 
 int config_fetch_conflicts(struct client *c, const struct change_list *changes, struct store *state, struct error *err)
 {
 	struct fetch f = { .client = c, .state = state, .err = err };
-	ask(&f, query_all(OBJECT_MANAGER, 0));
-	ask(&f, query_all(OBJECT_MUX, 0));
+	fetch_query(&f, query_all(OBJECT_MANAGER, 0));
+	fetch_query(&f, query_all(OBJECT_MUX, 0));
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *change = &changes->items[i];
 		if (change->key.kind == OBJECT_VIP && !change->is_delete)
 			ask_conflicts_of_vip(&f, change->vip);
 		else if (change->key.kind == OBJECT_GROUP && store_lookup_group(state, &change->key.addr) != nullptr)
-			ask(&f, query_addr(OBJECT_DIP, QUERY_GROUP, &change->key.addr, WITH_POLICY | WITH_GROUPS));
+			fetch_query(&f, query_addr(OBJECT_DIP, QUERY_GROUP, &change->key.addr, WITH_POLICY | WITH_GROUPS));
 		else if (change->key.kind == OBJECT_GROUP && !change->is_delete)
-			ask(&f, query_name(OBJECT_GROUP, QUERY_TENANT, change->group->tenant, 0));
+			fetch_query(&f, query_name(OBJECT_GROUP, QUERY_TENANT, change->group->tenant, 0));
 	}
 	ask_keys(&f, OBJECT_VIP, 0); // DIPs that are VIPs
 	return f.code;
@@ -228,7 +228,7 @@ static uint64_t counter_of(const struct cluster_reply *reply, const char *name)
 	return 0;
 }
 
-static bool passes(const struct cluster_reply *reply, const char *counter, uint64_t growth, uint64_t limit)
+static bool exceeds_limit(const struct cluster_reply *reply, const char *counter, uint64_t growth, uint64_t limit)
 {
 	return (int64_t)growth > 0 && counter_of(reply, counter) + growth > limit;
 }
@@ -240,10 +240,10 @@ static bool may_pass_limit(struct client *c, const struct tenant_usage *growth)
 	if (client_request(c, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &m, &err) != 0)
 		return true;
 	const bool may_pass =
-		passes(&m.cluster, "used_vips", growth->counts.n[QUOTA_VIPS], LIMIT_VIPS) ||
-		passes(&m.cluster, "used_groups", growth->counts.n[QUOTA_GROUPS], LIMIT_GROUPS) ||
-		passes(&m.cluster, "used_access_entries", growth->n_access, LIMIT_ACCESS_ENTRIES) ||
-		passes(&m.cluster, "used_document_bytes", growth->n_bytes, (uint64_t)LIMIT_DOCUMENTS_MB << 20);
+		exceeds_limit(&m.cluster, "used_vips", growth->counts.n[QUOTA_VIPS], LIMIT_VIPS) ||
+		exceeds_limit(&m.cluster, "used_groups", growth->counts.n[QUOTA_GROUPS], LIMIT_GROUPS) ||
+		exceeds_limit(&m.cluster, "used_access_entries", growth->n_access, LIMIT_ACCESS_ENTRIES) ||
+		exceeds_limit(&m.cluster, "used_document_bytes", growth->n_bytes, (uint64_t)LIMIT_DOCUMENTS_MB << 20);
 	message_fini(&m);
 	return may_pass;
 }

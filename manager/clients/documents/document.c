@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/unicode.h"
 #include "common/io/os/input_file.h"
 #include "common/io/json/json_reader.h"
@@ -24,7 +25,7 @@ bool document_has_suffix(const char *name)
 	return ends_with(name, ".json") || document_has_yaml_suffix(name);
 }
 
-// A "/" is a comment that somebody has put before JSON.
+// A text that begins with "/" counts as JSON with a comment in front.
 static bool is_yaml(const char *text, size_t n, const char *name)
 {
 	size_t i = 0;
@@ -33,7 +34,8 @@ static bool is_yaml(const char *text, size_t n, const char *name)
 	return document_has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == nullptr);
 }
 
-// `cat` leaves such a mark when it joins files. The parsers would blame the text behind it.
+// Refuses a byte order mark inside the text, which `cat` leaves when it joins files. The parsers would blame the text
+// after the mark.
 static int check_inner_bom(const char *text, size_t n, struct error *err)
 {
 	const char *mark = memmem(text, n, "\n" UNICODE_BOM, strlen("\n" UNICODE_BOM));
@@ -67,22 +69,17 @@ int document_parse(const char *text, size_t n, const char *name, document_fn tak
 {
 	if (is_yaml(text, n, name))
 		return yaml_tree_parse(text, n, false, take_whole, &(struct whole){ take, user }, err);
-	json_t *root = nullptr;
-	int code = json_read_text(text, n, &root, err);
-	if (code == 0)
-		code = take(root, user, err);
-	json_decref(root);
-	return code;
+	json_auto_t *root = nullptr;
+	TRY(json_read_text(text, n, &root, err));
+	return take(root, user, err);
 }
 
 int document_read_file(const char *path, size_t max_bytes, document_fn take, void *user, struct error *err)
 {
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
-	int code = input_file_read_document(path, max_bytes, &text, &n, err);
-	if (code != 0)
-		return code;
-	code = document_parse(text, n, path, take, user, err);
-	memory_free(text);
-	return code == 0 ? 0 : error_prefix(err, "%.200s: ", input_file_name(path));
+	TRY(input_file_read_document(path, max_bytes, &text, &n, err));
+	if (document_parse(text, n, path, take, user, err) != 0)
+		return error_prefix(err, "%.200s: ", input_file_name(path));
+	return 0;
 }

@@ -24,7 +24,7 @@ static void compare_values(json_t *changes, const char *path, json_t *from, json
 
 static void compare_objects(json_t *changes, const char *path, json_t *from, json_t *to)
 {
-	json_t *keys = json_object();
+	json_auto_t *keys = json_object();
 	json_object_update(keys, from);
 	json_object_update(keys, to);
 	for (void *at = json_object_iter(keys); at != nullptr; at = json_object_iter_next(keys, at)) {
@@ -33,7 +33,6 @@ static void compare_objects(json_t *changes, const char *path, json_t *from, jso
 		prose_append(inner, sizeof inner, "%s%s%s", path, path[0] != '\0' ? "." : "", key);
 		compare_values(changes, inner, json_object_get(from, key), json_object_get(to, key));
 	}
-	json_decref(keys);
 }
 
 // Maps each item's identity to its index. An item without a label is identified by its whole text, and a repeated
@@ -45,7 +44,7 @@ static json_t *index_items(const json_t *list)
 		const json_t *item = json_array_get(list, i);
 		const char *label = document_item_label(item);
 		char *text = label == nullptr ? json_dumps(item, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY) : nullptr;
-		json_t *key = json_string(label != nullptr ? label : text);
+		json_auto_t *key = json_string(label != nullptr ? label : text);
 		free(text);
 		while (json_object_get(indexes, json_string_value(key)) != nullptr) {
 			json_t *longer = json_sprintf("%s\n", json_string_value(key));
@@ -53,7 +52,6 @@ static json_t *index_items(const json_t *list)
 			key = longer;
 		}
 		json_object_set_new(indexes, json_string_value(key), json_integer((json_int_t)i));
-		json_decref(key);
 	}
 	return indexes;
 }
@@ -66,9 +64,9 @@ static json_t *lookup_item(const json_t *list, const json_t *indexes, const char
 
 static void compare_lists(json_t *changes, const char *path, json_t *from, json_t *to)
 {
-	json_t *old = index_items(from);
-	json_t *now = index_items(to);
-	json_t *all = json_copy(old);
+	json_auto_t *old = index_items(from);
+	json_auto_t *now = index_items(to);
+	json_auto_t *all = json_copy(old);
 	json_object_update(all, now);
 	for (void *at = json_object_iter(all); at != nullptr; at = json_object_iter_next(all, at)) {
 		const char *identity = json_object_iter_key(at);
@@ -82,9 +80,6 @@ static void compare_lists(json_t *changes, const char *path, json_t *from, json_
 			prose_append(inner, sizeof inner, "%s[%d]", path, (int)json_integer_value(json_object_iter_value(at)));
 		compare_values(changes, inner, before, after);
 	}
-	json_decref(old);
-	json_decref(now);
-	json_decref(all);
 }
 
 // An object that comes or goes is shown field by field, unless it is an item of a list.

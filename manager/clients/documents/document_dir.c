@@ -10,40 +10,36 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/os/input_file.h"
+#include "common/io/os/scoped.h"
 #include "manager/clients/documents/config_files.h"
 #include "manager/clients/documents/document.h"
 #include "manager/clients/documents/file_kind.h"
 
 enum { TREE_ENTRIES_MAX = 10000, TREE_LEVELS_MAX = 16, SMALL_FILE_BYTES = 16384 };
 
-// A file that cannot be read counts as a document, so that its reader says why.
+// A file that cannot be read counts as a document, so that the reader of documents reports the cause.
 static enum file_kind kind_of_yaml(const char *path, const char *name)
 {
 	struct stat info;
 	struct error err = {};
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if (strncmp(name, "settings.", 9) == 0 || stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
 	    input_file_read(path, LIMIT_CONFIG_SET_BYTES, &text, &n, &err) != 0)
 		return FILE_DOCUMENT;
-	const enum file_kind kind = file_kind_of_yaml(text, n);
-	memory_free(text);
-	return kind;
+	return file_kind_of_yaml(text, n);
 }
 
 static enum file_kind kind_of_other(const char *path, const char *name)
 {
 	struct error err = {};
-	char *bytes;
+	SCOPED_MEMORY char *bytes = nullptr;
 	size_t n;
 	if (input_file_read(path, LIMIT_CONFIG_SET_BYTES, &bytes, &n, &err) != 0)
 		return FILE_DOUBTFUL;
-	const enum file_kind kind = file_kind_of_other(name, bytes, n);
-	memory_free(bytes);
-	return kind;
+	return file_kind_of_other(name, bytes, n);
 }
 
 static int is_visible(const struct dirent *entry)
@@ -51,20 +47,20 @@ static int is_visible(const struct dirent *entry)
 	return entry->d_name[0] != '.';
 }
 
-// A pipe can be read only once, so it is left to the reader.
+// Counts the documents of a regular file. A pipe can be read only once, so it is left to the reader of documents.
 static void count_file(const char *path, bool may_be_foreign, struct census *census)
 {
 	struct stat info;
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if (stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
 	    input_file_read_text(path, LIMIT_CONFIG_SET_BYTES, &text, &n, nullptr) != 0)
 		return;
 	census_add(census, text, n, may_be_foreign);
-	memory_free(text);
 }
 
-// System calls take most of the time in a large directory, and this needs only three. False: it is not a small file in UTF-8.
+// Counts the documents of a small file with only three system calls, since those take most of the time in a large
+// directory. Returns false if the entry is not a small file in UTF-8.
 static bool count_small_file(DIR *dir, const struct dirent *e, struct census *census)
 {
 	char text[SMALL_FILE_BYTES];
@@ -82,25 +78,23 @@ static bool count_small_file(DIR *dir, const struct dirent *e, struct census *ce
 int document_dir_count(const char *path, struct census *census, bool is_new_cluster, struct error *err)
 {
 	char file[PATH_MAX];
-	DIR *dir = opendir(path);
+	SCOPED_PTR(closedir) DIR *dir = opendir(path);
 	if (dir == nullptr) {
 		count_file(path, false, census);
 		return census_check(census, is_new_cluster, err);
 	}
-	int code = 0;
 	uint32_t n = 0;
-	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != nullptr;)
+	for (const struct dirent *e; (e = readdir(dir)) != nullptr;)
 		if (is_visible(e) && ++n > DOCUMENT_DIR_ENTRIES_MAX)
-			code = error_set(err, ERR_LIMIT, "the directory has more than %d entries", DOCUMENT_DIR_ENTRIES_MAX);
+			return error_set(err, ERR_LIMIT, "the directory has more than %d entries", DOCUMENT_DIR_ENTRIES_MAX);
 	rewinddir(dir);
-	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != nullptr;) {
+	for (const struct dirent *e; (e = readdir(dir)) != nullptr;) {
 		if (is_visible(e) && document_has_suffix(e->d_name) && !count_small_file(dir, e, census) &&
 		    text_format(file, sizeof file, "%s/%s", path, e->d_name))
 			count_file(file, document_has_yaml_suffix(e->d_name), census);
-		code = census_check(census, is_new_cluster, err);
+		TRY(census_check(census, is_new_cluster, err));
 	}
-	closedir(dir);
-	return code;
+	return 0;
 }
 
 int document_dir_visit(const char *dir, document_dir_fn visit, const void *user, struct error *err)

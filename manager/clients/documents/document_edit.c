@@ -5,6 +5,7 @@
 #include "common/base/list_reader.h"
 #include "common/base/prose.h"
 #include "common/base/quantity.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/typed_addr.h"
@@ -89,7 +90,7 @@ static bool means_removal(const struct assignment *a, const json_t *schema)
 	return strcmp(a->text, "-") == 0 || (strcmp(a->text, "default") == 0 && !takes_any_text);
 }
 
-// A word that is no JSON stays a text, so that the document's reader names what it expects.
+// A word that is not valid JSON stays a string, so that the document's reader can report the type that it expects.
 static json_t *parse_scalar(const json_t *schema, const char *text)
 {
 	json_t *value = json_loads(text, JSON_DECODE_ANY, nullptr);
@@ -130,7 +131,7 @@ static json_t *parse_items(const struct assignment *a, const json_t *schema, con
 		error_prefix(a->err, "%.120s: ", a->path);
 		return nullptr;
 	}
-	json_t *items = json_array();
+	json_auto_t *items = json_array();
 	for (struct list_reader l = { .rest = a->text, .has_ranges = true }; a->err->code == 0 && list_next(&l);) {
 		json_t *item = nullptr;
 		if (!lists_objects(schema) && a->editor->respell != nullptr)
@@ -144,10 +145,7 @@ static json_t *parse_items(const struct assignment *a, const json_t *schema, con
 		else if (json_array_append_new(items, item) != 0)
 			refuse(a, "takes JSON objects in quotes, as `show -o json` prints them; got \"%.60s\"", l.item);
 	}
-	if (a->err->code == 0)
-		return items;
-	json_decref(items);
-	return nullptr;
+	return a->err->code == 0 ? TAKE(items) : nullptr;
 }
 
 // ---- Lists ----
@@ -207,10 +205,10 @@ static void add_items(json_t *list, const json_t *items)
 	}
 }
 
-// An index counts in the list as it was, so the items are marked before any is removed.
+// An index refers to the list before the edit, so all items are marked before any is removed.
 static void remove_items(const struct assignment *a, json_t *list, const json_t *items)
 {
-	json_t *before = json_copy(list);
+	json_auto_t *before = json_copy(list);
 	for (size_t k = 0; k < json_array_size(items); k++) {
 		const json_t *given = json_array_get(items, k);
 		bool is_there = false;
@@ -222,7 +220,6 @@ static void remove_items(const struct assignment *a, json_t *list, const json_t 
 			                      json_sprintf("%s: %s is not in the list", a->path,
 			                                   json_is_string(given) ? json_string_value(given) : "that item"));
 	}
-	json_decref(before);
 	for (size_t i = json_array_size(list); i-- > 0;)
 		if (json_is_null(json_array_get(list, i)))
 			json_array_remove(list, i);
@@ -231,29 +228,24 @@ static void remove_items(const struct assignment *a, json_t *list, const json_t 
 static int assign_list(const struct assignment *a, json_t *object, const json_t *schema, const char *field)
 {
 	json_t *present = json_object_get(object, field);
-	json_t *items = parse_items(a, schema, field, present);
+	json_auto_t *items = parse_items(a, schema, field, present);
 	if (items == nullptr)
 		return ERR_INVALID;
-	if (json_array_size(items) > ITEMS_MAX) {
-		json_decref(items);
+	if (json_array_size(items) > ITEMS_MAX)
 		return refuse(a, "an assignment has at most %d items", ITEMS_MAX);
-	}
-	json_t *list = a->sign != '=' && json_is_array(present) ? json_copy(present) : json_array();
+	json_auto_t *list = a->sign != '=' && json_is_array(present) ? json_copy(present) : json_array();
 	if (a->sign == '-')
 		remove_items(a, list, items);
 	else
 		add_items(list, items);
-	json_decref(items);
-	if (present == nullptr && json_array_size(list) == 0)
-		json_decref(list);
-	else
-		json_object_set_new(object, field, list);
+	if (present != nullptr || json_array_size(list) > 0)
+		json_object_set(object, field, list);
 	return 0;
 }
 
 // ---- Paths ----
 
-static int assign(const struct assignment *a, json_t *object, const json_t *schema, const char *field)
+static int assign_field(const struct assignment *a, json_t *object, const json_t *schema, const char *field)
 {
 	if (means_removal(a, schema)) {
 		json_object_del(object, field);
@@ -345,8 +337,9 @@ static int replace_item(const struct assignment *a, json_t *list, size_t i, cons
 	if (a->sign != '=')
 		return refuse(a, "is not a list");
 	json_t *item = has_type(schema, "object") ? parse_object(a, schema) : json_string(a->text);
-	return json_array_set_new(list, i, item) == 0 || a->err->code != 0 ? (int)a->err->code
-	                                                                   : refuse(a, "must be valid UTF-8");
+	if (json_array_set_new(list, i, item) != 0 && a->err->code == 0)
+		return refuse(a, "must be valid UTF-8");
+	return a->err->code;
 }
 
 static int edit_items(const struct assignment *a, json_t *object, const json_t *schema, const char *field,
@@ -360,20 +353,18 @@ static int edit_items(const struct assignment *a, json_t *object, const json_t *
 		return refuse(a, "is not a path, like endpoints[http].probe.port");
 	if (json_array_size(list) > 0 && path[0] != '[' && schema_of_field(of_item, choice) != nullptr)
 		return edit_all_items(a, list, of_item, path);
-	json_t *before = json_copy(list);
+	json_auto_t *before = json_copy(list);
 	size_t n_chosen = 0;
-	int code = 0;
-	for (size_t i = json_array_size(before); code == 0 && i-- > 0;) {
+	for (size_t i = json_array_size(before); i-- > 0;) {
 		if (!is_chosen(before, i, choice))
 			continue;
 		n_chosen++;
 		if (*rest == '\0')
-			code = replace_item(a, list, i, of_item);
+			TRY(replace_item(a, list, i, of_item));
 		else
-			code = edit_object(a, json_array_get(list, i), of_item, rest);
+			TRY(edit_object(a, json_array_get(list, i), of_item, rest));
 	}
-	json_decref(before);
-	return code != 0 || n_chosen > 0 ? code : refuse_choice(a, list, field, choice);
+	return n_chosen > 0 ? 0 : refuse_choice(a, list, field, choice);
 }
 
 // A block that the edit leaves empty is omitted.
@@ -392,7 +383,7 @@ static int edit_object(const struct assignment *a, json_t *object, const json_t 
 {
 	char field[PATH_BYTES];
 	if (is_map(schema)) // a label's key may have dots
-		return assign(a, object, json_object_get(schema, "additionalProperties"), path);
+		return assign_field(a, object, json_object_get(schema, "additionalProperties"), path);
 	const char *rest = split_path(path, field);
 	if (rest == nullptr)
 		return refuse(a, "is not a path, like endpoints[http].probe.port");
@@ -405,7 +396,7 @@ static int edit_object(const struct assignment *a, json_t *object, const json_t 
 	if (inner == nullptr)
 		return refuse_field(a, schema, field);
 	if (*rest == '\0')
-		return assign(a, object, inner, field);
+		return assign_field(a, object, inner, field);
 	if (has_type(inner, "array"))
 		return edit_items(a, object, inner, field, rest);
 	return edit_block(a, object, inner, field, rest);

@@ -62,8 +62,8 @@ static json_t *of_field(const struct field *f)
 	return nullptr;
 }
 
-// The schema of the object that has this name within `parent`. The first call makes it.
-static json_t *within(json_t *parent, const char *name)
+// Returns the schema of the object that has this name within `parent`. The first call creates it.
+static json_t *provide_object_schema(json_t *parent, const char *name)
 {
 	json_t *properties = json_object_get(parent, "properties");
 	if (json_object_get(properties, name) == nullptr)
@@ -75,13 +75,12 @@ static json_t *within(json_t *parent, const char *name)
 static void add_field(json_t *parent, const struct field *f)
 {
 	json_t *schema = of_field(f);
-	json_t *object = f->group != nullptr ? within(parent, f->group) : parent;
+	json_t *object = f->group != nullptr ? provide_object_schema(parent, f->group) : parent;
 	json_object_set_new(schema, "description", json_string(f->text));
 	if (f->example != nullptr)
 		json_object_set_new(schema, "examples", json_pack("[o]", json_loads(f->example, JSON_DECODE_ANY, nullptr)));
-	json_t *property = json_pack("{s:{s:o}}", "properties", f->name, schema);
+	json_auto_t *property = json_pack("{s:{s:o}}", "properties", f->name, schema);
 	json_object_update_recursive(object, property);
-	json_decref(property);
 	if (!f->is_required || f->is_replaced != nullptr || f->is_alternative)
 		return;
 	if (json_object_get(object, "required") == nullptr)
@@ -123,7 +122,7 @@ static json_t *of_settings_input(void)
 	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
 		if (f->name == nullptr)
 			continue;
-		json_t *properties = json_object_get(within(schema, f->group), "properties");
+		json_t *properties = json_object_get(provide_object_schema(schema, f->group), "properties");
 		json_t *property = json_object_get(properties, f->name);
 		if (f->type != FIELD_WORD)
 			json_object_set_new(properties, f->name,

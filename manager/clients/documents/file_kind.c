@@ -32,7 +32,7 @@ static const char *const play_keys[] = { "hosts", "import_playbook", "ansible.bu
 static const char *const quoting_names[] = { "README*", "*.md", "*.markdown", "*.rst", "*.adoc",   "*.html", "*.pdf",
 	                                         "*.sh",    "*.py", "*.ps1",      "*.mk",  "Makefile", nullptr };
 
-// The key's bit in a set of these keys; 0: it is none of them.
+// Returns the key's bit in a bit set of `keys`, or 0 if the key is not among them.
 static uint32_t bit_of(const char *const *keys, const char *key)
 {
 	for (uint32_t i = 0; keys[i] != nullptr; i++)
@@ -89,16 +89,16 @@ static bool note_key(const char *key, bool is_top, void *user)
 	return !s->has_top_key || s->hints == 0;
 }
 
-// An empty file may be a document that was cut off, and Ansible's vault may hide one. Other text is a document that lacks its colons.
+// Classifies YAML that has no keys. An empty file may be a document that was cut off, and Ansible's vault may hide a
+// document. Other text counts as a document that lacks its colons.
 static enum file_kind kind_without_keys(const char *text, size_t n)
 {
 	struct error err = {};
-	json_t *root;
+	json_auto_t *root = nullptr;
 	if (yaml_tree_read(text, n, &root, &err) != 0)
 		return FILE_DOUBTFUL;
 	const bool is_doubtful = json_array_size(root) > 0 ||
 	                         (json_is_string(root) && strncmp(json_string_value(root), VAULT, strlen(VAULT)) == 0);
-	json_decref(root);
 	return is_doubtful ? FILE_DOUBTFUL : FILE_DOCUMENT;
 }
 
@@ -123,7 +123,7 @@ enum file_kind file_kind_of_yaml(const char *text, size_t n)
 
 // ---- other files ----
 
-// Is a telling word followed by a colon? Bytes of 0 are passed over, which makes ASCII of UTF-16.
+// Returns true if a word of hint_keys is followed by a colon. Zero bytes are skipped, which turns UTF-16 into ASCII.
 static bool has_hint_key(const char *bytes, size_t n)
 {
 	char word[WORD_BYTES] = "";
@@ -146,7 +146,7 @@ static bool has_hint_key(const char *bytes, size_t n)
 	return false;
 }
 
-// Does the first line that is no comment open a JSON object, or begin with a telling key?
+// Returns true if the first line that is not a comment opens a JSON object, or begins with a word of hint_keys.
 static bool begins_as_document(const char *bytes, size_t n)
 {
 	bool is_comment = false;
@@ -171,7 +171,7 @@ static bool may_quote(const char *name, const char *bytes, size_t n)
 	return n >= 2 && bytes[0] == '#' && bytes[1] == '!';
 }
 
-// "shop.json.gz" or "shop.yml.gpg" says what it holds by its name alone.
+// Returns true for names like "shop.json.gz" or "shop.yml.gpg", which reveal a compressed or encrypted document.
 static bool is_wrapped(const char *name)
 {
 	return strcasestr(name, ".json.") != nullptr || strcasestr(name, ".yaml.") != nullptr ||

@@ -3,9 +3,13 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 
-// A null may come from a failed lookup, so it does not open a rule to all addresses.
+SCOPED_PTR_DEFINE(struct security_group *, security_group_destroy)
+
+// Refuses a rule whose peer is null. A null may come from a template's failed lookup, so it must not open the rule to
+// all addresses.
 static void check_peers(struct json_reader *r)
 {
 	char name[JSON_PATH_BYTES];
@@ -35,7 +39,7 @@ int group_json_read(json_t *root, const char *path, struct security_group **ret_
 {
 	struct json_reader r;
 	memset(err, 0, sizeof *err);
-	struct security_group *g = memory_array(1, sizeof *g);
+	SCOPED_PTR(security_group_destroy) struct security_group *g = memory_array(1, sizeof *g);
 	if (g == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	json_reader_init(&r, root, path, err);
@@ -43,14 +47,11 @@ int group_json_read(json_t *root, const char *path, struct security_group **ret_
 	fields_json_read(&r, &security_group_record, g);
 	check_peers(&r);
 	shorten_peers(g);
-	int code = json_reader_finish(&r);
-	if (code == 0 && security_group_validate(g, err) != 0)
-		code = error_prefix(err, "%s", path);
-	if (code == 0)
-		*ret_group = g;
-	else
-		security_group_destroy(g);
-	return code;
+	TRY(json_reader_finish(&r));
+	if (security_group_validate(g, err) != 0)
+		return error_prefix(err, "%s", path);
+	*ret_group = TAKE(g);
+	return 0;
 }
 
 json_t *group_json_make(const struct security_group *g)
@@ -73,18 +74,17 @@ json_t *group_json_warnings(const struct store *state, const struct security_gro
 	return list;
 }
 
-// The rules of one group that the other one lacks; either may be NULL.
+// Lists the rules that the group `from` has and the group `in` lacks. Either group may be NULL.
 static json_t *list_missing(const struct security_group *from, const struct security_group *in)
 {
 	char text[RULE_TEXT_BYTES];
-	json_t *present = json_object();
+	json_auto_t *present = json_object();
 	json_t *list = json_array();
 	for (uint32_t i = 0; in != nullptr && i < in->n_rules; i++)
 		json_object_set_new(present, group_rule_format(&in->rules[i], text), json_true());
 	for (uint32_t i = 0; from != nullptr && i < from->n_rules; i++)
 		if (json_object_get(present, group_rule_format(&from->rules[i], text)) == nullptr)
 			json_array_append_new(list, json_string(text));
-	json_decref(present);
 	return list;
 }
 
@@ -110,8 +110,7 @@ int group_json_split_name(const char *text, struct qualified_name *ret_name, str
 int group_json_parse_name(const char *text, struct ip_addr *ret_id, struct error *err)
 {
 	struct qualified_name group;
-	const int code = group_json_split_name(text, &group, err);
-	if (code == 0)
-		*ret_id = security_group_id(group.tenant, group.name);
-	return code;
+	TRY(group_json_split_name(text, &group, err));
+	*ret_id = security_group_id(group.tenant, group.name);
+	return 0;
 }

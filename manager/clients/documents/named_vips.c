@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/addr_list.h"
 
@@ -21,14 +22,14 @@ static void names_fini(struct names *names)
 	store_fini(&names->store);
 }
 
-static int fetch(struct client *c, struct ip_addr *ids, uint32_t n, struct names *names, struct error *err)
+static int fetch_names(struct client *c, struct ip_addr *ids, uint32_t n, struct names *names, struct error *err)
 {
-	const int code = client_query(
-		c, (struct query){ .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = n, .addrs = ids }, &names->store, err);
+	const struct query query = { .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = n, .addrs = ids };
+	TRY(client_query(c, query, &names->store, err));
 	for (uint32_t i = 0; i < names->store.vips.n; i++)
 		if (pool_index_link(&names->index, OBJECT_VIP, store_vip(&names->store, i), 1) != 0)
 			return no_memory(err);
-	return code;
+	return 0;
 }
 
 static void look_up(const struct names *names, const struct vip_config *vip, struct ip_addr *ret_addr)
@@ -39,41 +40,35 @@ static void look_up(const struct names *names, const struct vip_config *vip, str
 
 int named_vips_find(struct client *c, const struct vip_config *vip, struct ip_addr *ret_addr, struct error *err)
 {
-	struct names names = {};
+	SCOPED(names_fini) struct names names = {};
 	struct ip_addr id = vip_name_id(vip->tenant, vip->name);
-	const int code = vip_is_unplaced(vip) ? fetch(c, &id, 1, &names, err) : 0;
-	if (code == 0)
-		look_up(&names, vip, ret_addr);
-	names_fini(&names);
-	return code;
+	if (vip_is_unplaced(vip))
+		TRY(fetch_names(c, &id, 1, &names, err));
+	look_up(&names, vip, ret_addr);
+	return 0;
 }
 
 int named_vips_resolve(struct client *c, struct config_set *set, struct change_list *changes, struct error *err)
 {
-	struct names names = {};
-	struct addr_list ids = {};
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++) {
+	SCOPED(names_fini) struct names names = {};
+	SCOPED(addr_list_fini) struct addr_list ids = {};
+	for (uint32_t i = 0; i < set->n_vips; i++) {
 		struct vip_config *vip = set->vips[i].config;
 		if (!set->vips[i].asks_pool)
 			continue;
 		const struct ip_addr id = vip_name_id(vip->tenant, vip->name);
 		vip_unplace(vip, ip_addr_is_v4(&vip->vip));
 		if (addr_list_append(&ids, &id) != 0)
-			code = no_memory(err);
+			return no_memory(err);
 	}
-	if (code == 0 && ids.n > 0)
-		code = fetch(c, ids.items, ids.n, &names, err);
+	if (ids.n > 0)
+		TRY(fetch_names(c, ids.items, ids.n, &names, err));
 	for (uint32_t i = 0; i < set->n_vips; i++)
 		look_up(&names, set->vips[i].config, &set->vips[i].config->vip);
 	for (uint32_t i = 0; changes != nullptr && i < changes->n; i++)
 		if (change_is_unplaced(&changes->items[i]))
 			look_up(&names, changes->items[i].vip, &changes->items[i].key.addr);
-	if (code == 0 && ids.n > 0)
-		code = config_set_sort(set, err);
-	addr_list_fini(&ids);
-	names_fini(&names);
-	return code;
+	return ids.n > 0 ? config_set_sort(set, err) : 0;
 }
 
 void named_vips_keep_pool(const struct store *state, struct vip_config *vip, json_t *warnings)
@@ -87,7 +82,8 @@ void named_vips_keep_pool(const struct store *state, struct vip_config *vip, jso
 	                                             vip->name, vip->pool));
 }
 
-// The plan's copy of the state machine has put a name that returns where its rest is.
+// Returns true if the change gives a new VIP a free address of its pool. If a name returns while its old address is in
+// hold-down, the plan's copy of the state machine has already put the VIP there, so it takes no free address.
 static bool takes_free_addr(const struct store *state, const struct change *c, uint64_t now_ms)
 {
 	const struct pool_rest *rest = store_lookup_rest(state, &c->key.addr);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "common/model/qualified_name.h"
 #include "common/model/value_text.h"
@@ -10,24 +11,23 @@
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/documents/member_dns.h"
 
+SCOPED_PTR_DEFINE(struct network *, network_destroy)
+
 int network_json_read(json_t *root, const char *path, struct network **ret_network, struct error *err)
 {
 	struct json_reader r;
 	memset(err, 0, sizeof *err);
-	struct network *n = memory_array(1, sizeof *n);
+	SCOPED_PTR(network_destroy) struct network *n = memory_array(1, sizeof *n);
 	if (n == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	json_reader_init(&r, root, path, err);
 	(void)json_reader_object(&r, "status", false);
 	fields_json_read(&r, &network_record, n);
-	int code = json_reader_finish(&r);
-	if (code == 0 && network_validate(n, err) != 0)
-		code = error_prefix(err, "%s", path);
-	if (code == 0)
-		*ret_network = n;
-	else
-		network_destroy(n);
-	return code;
+	TRY(json_reader_finish(&r));
+	if (network_validate(n, err) != 0)
+		return error_prefix(err, "%s", path);
+	*ret_network = TAKE(n);
+	return 0;
 }
 
 json_t *network_json_make(const struct network *n)
@@ -46,7 +46,7 @@ bool network_json_equal(const struct network *document, const struct network *st
 	return fields_equal(&network_record, document, &bare);
 }
 
-// Wider routes yield to open services.
+// Warns of routes that hide a service of walls.open. Wide routes need no warning, because they yield to open services.
 static void warn_of_routes(const struct cluster_settings *settings, const struct network *n, json_t *list)
 {
 	for (uint32_t i = 0; i < n->n_routes; i++) {

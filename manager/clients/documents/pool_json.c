@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "common/model/objects/object.h"
 #include "common/model/pools/advertisement_rules.h"
@@ -70,8 +71,7 @@ int pool_json_merge(json_t *root, const char *path, struct pool *pool, struct er
 	fields_json_read(&r, &pool_announce_record, pool);
 	json_reader_u64_or(&r, "rest_s", 0, LIMIT_POOL_REST_S, &rest_s);
 	pool->rest_s = (uint32_t)rest_s;
-	if (json_reader_finish(&r) != 0)
-		return err->code;
+	TRY(json_reader_finish(&r));
 	const uint32_t n_given = json_given(root, "announce") != nullptr ? pool->n_advertisements : 0;
 	if (pool_validate(pool, err) != 0 || advertisements_check_peers(pool->advertisements, n_given, err) != 0)
 		return error_prefix(err, "%s", path);

@@ -5,6 +5,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/prose.h"
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "manager/clients/documents/settings_json.h"
 
@@ -16,7 +17,7 @@ static const char *format_key(const struct field *f, char buf[KEY_BYTES])
 	return buf;
 }
 
-// 0: the key does not resemble the field's.
+// Rates how closely the key resembles that of the field. Returns 0 if there is no resemblance.
 static int rate_likeness(const struct field *f, const char *key)
 {
 	char own[KEY_BYTES];
@@ -65,25 +66,21 @@ static json_t *parse_list(const struct field *f, const char *text)
 {
 	if (list_is_none(text) || strcmp(text, "-") == 0)
 		return json_array();
-	json_t *list = parse_json(text);
-	if (list != nullptr && !json_is_null(list))
-		return json_is_array(list) ? list : json_pack("[o]", list);
+	json_t *parsed = parse_json(text);
+	if (parsed != nullptr && !json_is_null(parsed))
+		return json_is_array(parsed) ? parsed : json_pack("[o]", parsed);
 	if (field_lists_objects(f) && (!has_short_elements(f) || strchr(text, '{') != nullptr)) {
-		json_t *bracketed = json_sprintf("[%s]", text);
-		list = parse_json(json_string_value(bracketed));
-		json_decref(bracketed);
-		return list;
+		json_auto_t *bracketed = json_sprintf("[%s]", text);
+		return parse_json(json_string_value(bracketed));
 	}
-	list = json_array();
+	json_auto_t *list = json_array();
 	for (struct list_reader l = { .rest = text }; list_next(&l);)
-		if (json_array_append_new(list, json_string(l.item)) != 0) {
-			json_decref(list);
+		if (json_array_append_new(list, json_string(l.item)) != 0)
 			return nullptr;
-		}
-	return list;
+	return TAKE(list);
 }
 
-// The value as a document would have it. NULL: it is malformed.
+// Returns the value as a document would have it, or NULL if the text is malformed.
 static json_t *parse_value(const struct field *f, const char *text)
 {
 	const size_t n_word = strcspn(text, " ");
@@ -116,7 +113,7 @@ static json_t *make_example(const struct field *f)
 	return object;
 }
 
-// For free().
+// The caller releases the text with free().
 static char *format_element(const json_t *value)
 {
 	return json_is_string(value) ? strdup(json_string_value(value)) : json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
@@ -125,33 +122,29 @@ static char *format_element(const json_t *value)
 // The example keeps the assignment's operator, since a `=` in place of `+=` would drop the rest of a list.
 static int append_example(const struct field *f, const char *assignment, struct error *err)
 {
-	json_t *example = make_example(f);
+	json_auto_t *example = make_example(f);
 	char *text = format_element(json_is_array(example) ? json_array_get(example, 0) : example);
 	const char *quote = json_is_object(example) ? "'" : "";
 	if (text != nullptr)
 		prose_append(err->text, sizeof err->text, "; for example, %s%.*s=%s%s", quote, (int)strcspn(assignment, "="),
 		             assignment, text, quote);
 	free(text);
-	json_decref(example);
 	return err->code;
 }
 
-// The default settings with this one value, which is freed.
+// Sets *ret_settings to the default settings with this one value changed. Takes ownership of `value`.
 static int read_value(const struct field *f, json_t *value, json_t *warnings, struct cluster_settings *ret_settings,
                       struct error *err)
 {
 	if (value == nullptr)
 		return error_set(err, ERR_INVALID, "%s.%s: must be %s", f->group, f->name,
 		                 field_lists_objects(f) ? "JSON in quotes" : "valid UTF-8");
-	json_t *document = json_pack("{s:{s:o}}", f->group, f->name, value);
+	json_auto_t *document = json_pack("{s:{s:o}}", f->group, f->name, value);
 	struct settings_patch patch;
-	const int code = settings_json_read(document, "", &patch, err);
-	if (code == 0) {
-		*ret_settings = patch.values;
-		fields_json_warn(&settings_record, document, "", warnings);
-	}
-	json_decref(document);
-	return code;
+	TRY(settings_json_read(document, "", &patch, err));
+	*ret_settings = patch.values;
+	fields_json_warn(&settings_record, document, "", warnings);
+	return 0;
 }
 
 static bool has_element(const json_t *list, const json_t *element)
@@ -174,8 +167,8 @@ static void warn_of_absent(const struct field *f, const json_t *element, json_t 
 static json_t *merge_lists(const struct field *f, const struct cluster_settings *s,
                            const struct cluster_settings *given, bool adds, json_t *warnings)
 {
-	json_t *old = field_json_make(f, s);
-	json_t *named = field_json_make(f, given);
+	json_auto_t *old = field_json_make(f, s);
+	json_auto_t *named = field_json_make(f, given);
 	json_t *list = json_array();
 	for (size_t i = 0; i < json_array_size(old); i++)
 		if (adds || !has_element(named, json_array_get(old, i)))
@@ -186,8 +179,6 @@ static json_t *merge_lists(const struct field *f, const struct cluster_settings 
 	for (size_t i = 0; !adds && i < json_array_size(named); i++)
 		if (!has_element(old, json_array_get(named, i)))
 			warn_of_absent(f, json_array_get(named, i), warnings);
-	json_decref(old);
-	json_decref(named);
 	return list;
 }
 
@@ -209,8 +200,8 @@ int settings_edit_apply(struct cluster_settings *s, const char *assignment, json
 		return error_set(err, ERR_INVALID, "%s: the value is missing; %s=default resets it", key, key);
 	if (!means_default(f, equals + 1) && read_value(f, parse_value(f, equals + 1), warnings, &given, err) != 0)
 		return append_example(f, assignment, err);
-	if (merges && read_value(f, merge_lists(f, s, &given, equals[-1] == '+', warnings), warnings, &given, err) != 0)
-		return err->code;
+	if (merges)
+		TRY(read_value(f, merge_lists(f, s, &given, equals[-1] == '+', warnings), warnings, &given, err));
 	settings_patch_apply(&(struct settings_patch){ given, settings_patch_bit(f) }, s);
 	return 0;
 }
@@ -223,11 +214,10 @@ json_t *settings_edit_diff(const struct cluster_settings *from, const struct clu
 		const struct field *f = &settings_record.fields[i];
 		if (f->name == nullptr)
 			continue;
-		json_t *row = json_pack("{s:s, s:o?, s:o?}", "field", format_key(f, key), "from", field_json_make(f, from),
-		                        "to", field_json_make(f, to));
+		json_auto_t *row = json_pack("{s:s, s:o?, s:o?}", "field", format_key(f, key), "from", field_json_make(f, from),
+		                             "to", field_json_make(f, to));
 		if (!json_equal(json_object_get(row, "from"), json_object_get(row, "to")))
 			json_array_append(diff, row);
-		json_decref(row);
 	}
 	return diff;
 }

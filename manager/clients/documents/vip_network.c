@@ -1,9 +1,12 @@
 #include "manager/clients/documents/vip_network.h"
 
+#include "common/base/scope.h"
 #include "common/model/limits.h"
 #include "common/model/value_text.h"
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/documents/vip_json.h"
+
+SCOPED_PTR_DEFINE(struct vip_config *, vip_config_destroy)
 
 const struct network *vip_network_lookup(const struct store *networks, const struct vip_config *vip)
 {
@@ -28,7 +31,8 @@ static int map_to_dip(const struct network *n, struct ip_addr *addr, struct erro
 	                 problem != nullptr ? problem : "its subnet has no block");
 }
 
-// A prefix in "snat.dips" brings the subnet's reserved addresses with it, each together with its neighbour.
+// Returns true if the i-th SNAT address is reserved in its subnet and came from a prefix in "snat.dips". A prefix
+// brings each reserved address together with the neighbouring one.
 static bool is_reserved_part_of_prefix(const struct network *n, const struct vip_config *vip, uint32_t i)
 {
 	struct ip_addr neighbour = vip->snat_dips[i];
@@ -73,8 +77,8 @@ int vip_network_to_dips(const struct network *n, struct vip_config *vip, struct 
 				return error_prefix(err, "endpoints: the dips of \"%s\": ", e->name);
 	if (vip_config_has_vm(vip) && map_to_dip(n, &vip->vm.dip, err) != 0)
 		return error_prefix(err, "vm.dip: ");
-	const int code = map_snat_list(n, vip, err);
-	return code != 0 ? code : vip_config_validate(vip, err); // it sorts the lists again
+	TRY(map_snat_list(n, vip, err));
+	return vip_config_validate(vip, err); // it sorts the lists again
 }
 
 int vip_network_check(const struct network *n, const struct vip_config *vip, struct error *err)
@@ -82,12 +86,10 @@ int vip_network_check(const struct network *n, const struct vip_config *vip, str
 	struct network identity = n != nullptr ? *n : (struct network){};
 	identity.n_blocks = identity.n_subnets;
 	memcpy(identity.blocks, identity.subnets, sizeof identity.blocks);
-	struct vip_config *copy = vip_config_clone(vip);
+	SCOPED_PTR(vip_config_destroy) struct vip_config *copy = vip_config_clone(vip);
 	if (copy == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	const int code = vip_network_to_dips(n != nullptr ? &identity : nullptr, copy, err);
-	vip_config_destroy(copy);
-	return code;
+	return vip_network_to_dips(n != nullptr ? &identity : nullptr, copy, err);
 }
 
 // ---- to a document ----
@@ -98,7 +100,8 @@ static json_t *make_address(const struct network *n, const struct ip_addr *dip)
 	return json_from_addr(network_to_address(n, dip, &address) ? &address : dip);
 }
 
-// The number of DIPs from the i-th on that are all the usable addresses of a block; 0: they are not.
+// If the SNAT DIPs from the i-th on cover all usable addresses of the block, returns the number of those addresses.
+// Otherwise returns 0.
 static uint32_t count_whole_block(const struct ip_prefix *block, const struct vip_config *vip, uint32_t i)
 {
 	if (!ip_addr_is_v4(&block->addr))

@@ -9,7 +9,7 @@
 
 #include "common/base/text.h"
 
-// YAML 1.1 has more words for booleans.
+// The list includes the words that only YAML 1.1 reads as booleans.
 bool yaml_is_plain_word(const char *text)
 {
 	static const char *const words[] = { "y", "n", "yes", "no", "on", "off", "true", "false", "null" };

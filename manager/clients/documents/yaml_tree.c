@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/json/json_reader.h"
 #include "manager/clients/documents/yaml_source.h"
@@ -14,14 +15,14 @@
 // A list or mapping that has begun and not ended.
 struct level {
 	json_t *container; // owned
-	json_t *key; // owned: of the value that comes next; NULL: a key does
+	json_t *key; // owned: the key of the next value, or NULL if a key comes next
 	json_t *anchor; // owned: its name, or NULL
 	bool is_split; // a list whose elements are handed over, not kept
 	size_t n_elements;
 	uint64_t n_values_before;
 	uint64_t n_pools; // keys "dips" within it, with aliases expanded
 	uint64_t path_hash;
-	// Of a split list, when its current element began:
+	// For a split list, the counts of the tree when its current element began:
 	uint64_t n_values_held;
 	uint32_t n_places_held;
 };
@@ -50,7 +51,7 @@ struct tree {
 	struct error *err;
 };
 
-static int fail(const struct tree *t, enum error_code code, const char *what, const char *detail)
+static int fail_at_mark(const struct tree *t, enum error_code code, const char *what, const char *detail)
 {
 	return error_set(t->err, code, "line %zu, column %zu: %s%.60s", t->mark.line + 1, t->mark.column + 1, what, detail);
 }
@@ -62,7 +63,7 @@ static int no_memory(const struct tree *t)
 
 // ---- from a field's path to its line ----
 
-// As FNV-1a, so that the hash of a path continues that of its parent. Dots do not count.
+// Hashes like FNV-1a, so that the hash of a path continues its parent's hash. Dots do not count.
 static uint64_t hash_char(uint64_t hash, char c)
 {
 	return c == '.' ? hash : (hash ^ (uint8_t)c) * 0x100000001b3;
@@ -104,8 +105,8 @@ static int note_place(struct tree *t)
 	return 0;
 }
 
-// Puts the place of the longest known path that the error begins with before it.
-static int locate(const struct tree *t)
+// Prefixes the error with the line and column of the longest known path that its text begins with.
+static int locate_error(const struct tree *t)
 {
 	const struct place *found = nullptr;
 	uint64_t hash = 0;
@@ -132,37 +133,37 @@ static int hand_over(struct tree *t, json_t *value)
 	}
 	text_copy(path + n, sizeof path - n, n > 0 ? "." : "");
 	if (t->take(&(struct document_part){ value, path, t->depth > 1 }, t->user, t->err) != 0)
-		return locate(t);
+		return locate_error(t);
 	t->n_values = t->levels[t->depth].n_values_held;
 	t->n_places = t->levels[t->depth].n_places_held;
 	yaml_source_end_document(&t->source, t->mark);
 	return 0;
 }
 
-// "<<: *other", or a list of such: what the mapping does not say itself.
-static int merge(const struct tree *t, json_t *mapping)
+// Resolves "<<: *other", or a list of such aliases: the mapping inherits each key that it does not set itself.
+static int apply_merge_key(const struct tree *t, json_t *mapping)
 {
-	json_t *others = json_incref(json_object_get(mapping, "<<"));
-	int code = 0;
+	json_auto_t *others = json_incref(json_object_get(mapping, "<<"));
 	json_object_del(mapping, "<<");
 	const size_t n = json_is_array(others) ? json_array_size(others) : others != nullptr;
-	for (size_t i = 0; code == 0 && i < n; i++)
+	for (size_t i = 0; i < n; i++)
 		if (json_object_update_missing(mapping, json_is_array(others) ? json_array_get(others, i) : others) != 0)
-			code = fail(t, ERR_INVALID, "\"<<\" takes mappings only", "");
-	json_decref(others);
-	return code;
+			return fail_at_mark(t, ERR_INVALID, "\"<<\" takes mappings only", "");
+	return 0;
 }
 
-// Takes the value.
-static int add(struct tree *t, json_t *value)
+// Adds an element, a key or a value to the innermost open list or mapping. Takes ownership of `value`.
+static int add_value(struct tree *t, json_t *value)
 {
 	struct level *l = &t->levels[t->depth];
 	if (value == nullptr)
 		return no_memory(t);
 	if (json_is_array(l->container)) {
-		const int code = l->is_split                                   ? hand_over(t, value)
-		                 : json_array_append(l->container, value) == 0 ? 0
-		                                                               : no_memory(t);
+		int code = 0;
+		if (l->is_split)
+			code = hand_over(t, value);
+		else if (json_array_append(l->container, value) != 0)
+			code = no_memory(t);
 		json_decref(value);
 		l->n_elements++;
 		return code;
@@ -175,28 +176,26 @@ static int add(struct tree *t, json_t *value)
 	}
 	l->key = value;
 	if (!json_is_string(value))
-		return fail(t, ERR_INVALID, "a key must be a string; is this an unrendered template, or are quotes missing?",
-		            "");
+		return fail_at_mark(t, ERR_INVALID,
+		                    "a key must be a string; is this an unrendered template, or are quotes missing?", "");
 	if (json_object_get(l->container, json_string_value(value)) != nullptr)
-		return fail(t, ERR_INVALID, "duplicate key ", json_string_value(value));
+		return fail_at_mark(t, ERR_INVALID, "duplicate key ", json_string_value(value));
 	return 0;
 }
 
-static int keep(struct tree *t, const char *anchor, json_t *value, uint64_t n_values, uint64_t n_pools)
+static int keep_anchor(struct tree *t, const char *anchor, json_t *value, uint64_t n_values, uint64_t n_pools)
 {
 	if (anchor == nullptr || value == nullptr)
 		return 0;
-	return json_object_set_new(t->anchors, anchor,
-	                           json_pack("[O, I, I]", value, (json_int_t)n_values, (json_int_t)n_pools)) == 0
-	           ? 0
-	           : no_memory(t);
+	json_t *kept = json_pack("[O, I, I]", value, (json_int_t)n_values, (json_int_t)n_pools);
+	return json_object_set_new(t->anchors, anchor, kept) == 0 ? 0 : no_memory(t);
 }
 
 static int keep_scalar(struct tree *t, const yaml_event_t *e, json_t *value)
 {
 	t->n_values += e->data.scalar.length / BYTES_PER_VALUE;
 	t->levels[t->depth].n_pools += strcmp((const char *)e->data.scalar.value, "dips") == 0;
-	return keep(t, (const char *)e->data.scalar.anchor, value, 1 + e->data.scalar.length / BYTES_PER_VALUE, 0);
+	return keep_anchor(t, (const char *)e->data.scalar.anchor, value, 1 + e->data.scalar.length / BYTES_PER_VALUE, 0);
 }
 
 static bool is_one_of(const char *text, const char *a, const char *b, const char *c)
@@ -217,7 +216,7 @@ static json_t *make_plain(const char *text)
 	return json_string(text);
 }
 
-// "int" for !!int, and "" for a tag that is not standard.
+// Returns "int" for the tag !!int, and "" for a tag that is not standard.
 static const char *standard_name(const char *tag)
 {
 	return strncmp(tag, STANDARD_TAG, strlen(STANDARD_TAG)) == 0 ? tag + strlen(STANDARD_TAG) : "";
@@ -226,11 +225,12 @@ static const char *standard_name(const char *tag)
 static int fail_tag(const struct tree *t, const char *tag)
 {
 	const char *name = standard_name(tag);
-	return name[0] != '\0' ? fail(t, ERR_INVALID, "unsupported tag !!", name)
-	                       : fail(t, ERR_INVALID, "unsupported tag ", tag);
+	return name[0] != '\0' ? fail_at_mark(t, ERR_INVALID, "unsupported tag !!", name)
+	                       : fail_at_mark(t, ERR_INVALID, "unsupported tag ", tag);
 }
 
-// A template leaves a value blank when its variable is misspelt. If these counted as absent, a rule would admit more than was meant.
+// A template leaves a value blank when its variable is misspelt. If these keys then counted as absent, a rule would
+// admit more than was meant.
 static bool needs_value(const char *key)
 {
 	return key != nullptr && (strcmp(key, "ports") == 0 || strcmp(key, "protocol") == 0);
@@ -251,25 +251,23 @@ static int take_scalar(struct tree *t, const yaml_event_t *e)
 			return fail_tag(t, tag);
 	}
 	if (strlen(text) != e->data.scalar.length)
-		return fail(t, ERR_INVALID, "a string contains \\0 after ", text);
+		return fail_at_mark(t, ERR_INVALID, "a string contains \\0 after ", text);
 	if (is_plain && tag == nullptr && text[0] == '\0' && needs_value(key))
-		return fail(t, ERR_INVALID, "expected a value or null, got nothing for ", key);
-	json_t *value = is_plain && !wants_key(t) ? make_plain(text) : json_string(text);
+		return fail_at_mark(t, ERR_INVALID, "expected a value or null, got nothing for ", key);
+	json_auto_t *value = is_plain && !wants_key(t) ? make_plain(text) : json_string(text);
 	if (t->depth == 0 && json_is_null(value)) // a document of comments only, or a "---" at the end
 		return 0;
-	const int code = keep_scalar(t, e, value);
-	if (code != 0)
-		json_decref(value);
-	return code != 0 ? code : add(t, value);
+	TRY(keep_scalar(t, e, value));
+	return add_value(t, TAKE(value));
 }
 
 // Counts the values that an alias stands for. *ret_value is borrowed.
-static int expand(struct tree *t, const yaml_event_t *e, json_t **ret_value)
+static int expand_alias(struct tree *t, const yaml_event_t *e, json_t **ret_value)
 {
 	const char *name = (const char *)e->data.alias.anchor;
 	const json_t *kept = json_object_get(t->anchors, name);
 	if (kept == nullptr)
-		return fail(t, ERR_INVALID, "there is no anchor &", name);
+		return fail_at_mark(t, ERR_INVALID, "there is no anchor &", name);
 	const uint64_t n = (uint64_t)json_integer_value(json_array_get(kept, 1));
 	const uint64_t n_pools = (uint64_t)json_integer_value(json_array_get(kept, 2));
 	t->levels[t->depth].n_pools += n_pools;
@@ -278,13 +276,14 @@ static int expand(struct tree *t, const yaml_event_t *e, json_t **ret_value)
 	t->n_aliased += n;
 	*ret_value = json_array_get(kept, 0);
 	if (t->n_aliased_pools > YAML_ALIASED_POOLS_MAX)
-		return fail(t, ERR_LIMIT, "the aliases expand to more than 160,000 endpoints and SNAT blocks", "");
-	return t->n_aliased <= YAML_ALIASED_MAX
-	           ? 0
-	           : fail(t, ERR_LIMIT, "the aliases expand to more than 4 million values", "");
+		return fail_at_mark(t, ERR_LIMIT, "the aliases expand to more than 160,000 endpoints and SNAT blocks", "");
+	if (t->n_aliased > YAML_ALIASED_MAX)
+		return fail_at_mark(t, ERR_LIMIT, "the aliases expand to more than 4 million values", "");
+	return 0;
 }
 
-// Is the list that begins here one of documents (struct document_part)? An anchor needs its value whole.
+// Returns true if the list that begins here holds documents (struct document_part). A list within an anchored mapping
+// does not count, because the anchor needs its whole value.
 static bool is_list_of_documents(const struct tree *t)
 {
 	const struct level *l = &t->levels[t->depth];
@@ -297,15 +296,15 @@ static bool is_list_of_documents(const struct tree *t)
 	return first == nullptr || json_text_is_bundle_key(first);
 }
 
-// Takes the container.
-static int push(struct tree *t, json_t *container, const yaml_event_t *e)
+// Opens a list or mapping. Takes ownership of `container`.
+static int push_level(struct tree *t, json_t *container, const yaml_event_t *e)
 {
 	const bool is_list = e->type == YAML_SEQUENCE_START_EVENT;
 	const char *anchor = (const char *)(is_list ? e->data.sequence_start.anchor : e->data.mapping_start.anchor);
 	const char *tag = (const char *)(is_list ? e->data.sequence_start.tag : e->data.mapping_start.tag);
 	if (t->depth == YAML_DEPTH_MAX) {
 		json_decref(container);
-		return fail(t, ERR_LIMIT, "the document is nested too deeply (more than 32 levels)", "");
+		return fail_at_mark(t, ERR_LIMIT, "the document is nested too deeply (more than 32 levels)", "");
 	}
 	const struct level l = { .container = container,
 		                     .anchor = json_string(anchor),
@@ -318,17 +317,16 @@ static int push(struct tree *t, json_t *container, const yaml_event_t *e)
 	return tag == nullptr || strcmp(standard_name(tag), is_list ? "seq" : "map") == 0 ? 0 : fail_tag(t, tag);
 }
 
-// *ret_container is the caller's, also on failure.
-static int pop(struct tree *t, json_t **ret_container)
+// Closes the innermost list or mapping. The caller owns *ret_container, also after a failure.
+static int pop_level(struct tree *t, json_t **ret_container)
 {
 	const struct level l = t->levels[t->depth--];
-	int code = json_is_object(l.container) ? merge(t, l.container) : 0;
-	if (code == 0)
-		code = keep(t, json_string_value(l.anchor), l.container, t->n_values - l.n_values_before + 1, l.n_pools);
-	t->levels[t->depth].n_pools += l.n_pools;
-	json_decref(l.anchor);
+	json_auto_t *anchor = l.anchor;
 	*ret_container = l.container;
-	return code;
+	t->levels[t->depth].n_pools += l.n_pools;
+	if (json_is_object(l.container))
+		TRY(apply_merge_key(t, l.container));
+	return keep_anchor(t, json_string_value(anchor), l.container, t->n_values - l.n_values_before + 1, l.n_pools);
 }
 
 static bool is_start(const yaml_event_t *e)
@@ -353,27 +351,26 @@ static int build_event(struct tree *t, const yaml_event_t *e)
 	if (e->type == YAML_STREAM_START_EVENT)
 		return yaml_source_check_breaks(&t->source, t->err);
 	if (is_end(e)) {
-		const int code = pop(t, &value);
-		if (code != 0)
-			json_decref(value);
-		return code != 0 ? code : add(t, value);
+		json_auto_t *container = nullptr;
+		TRY(pop_level(t, &container));
+		return add_value(t, TAKE(container));
 	}
 	if (!is_value(e))
 		return 0;
 	l->n_values_held = t->n_values++;
 	l->n_places_held = t->n_places;
-	int code = wants_key(t) ? 0 : note_place(t);
-	if (code == 0 && e->type == YAML_ALIAS_EVENT)
-		code = expand(t, e, &value);
-	if (code != 0)
-		return code;
+	if (!wants_key(t))
+		TRY(note_place(t));
+	if (e->type == YAML_ALIAS_EVENT)
+		TRY(expand_alias(t, e, &value));
 	if (t->n_values > DOCUMENT_VALUES_MAX)
-		return fail(t, ERR_LIMIT, DOCUMENT_TOO_MANY_VALUES, t->n_aliased > 0 ? " with its aliases expanded" : "");
+		return fail_at_mark(t, ERR_LIMIT, DOCUMENT_TOO_MANY_VALUES,
+		                    t->n_aliased > 0 ? " with its aliases expanded" : "");
 	if (json_array_size(l->container) + json_object_size(l->container) >= YAML_ENTRIES_MAX)
-		return fail(t, ERR_LIMIT, "a list or mapping has more than 32,768 entries", "");
+		return fail_at_mark(t, ERR_LIMIT, "a list or mapping has more than 32,768 entries", "");
 	if (is_start(e))
-		return push(t, e->type == YAML_SEQUENCE_START_EVENT ? json_array() : json_object(), e);
-	return value != nullptr ? add(t, json_incref(value)) : take_scalar(t, e);
+		return push_level(t, e->type == YAML_SEQUENCE_START_EVENT ? json_array() : json_object(), e);
+	return value != nullptr ? add_value(t, json_incref(value)) : take_scalar(t, e);
 }
 
 // Counts as build_event does, with null for each value.
@@ -382,21 +379,20 @@ static int count_event(struct tree *t, const yaml_event_t *e)
 	json_t *unused;
 	t->n_values += is_value(e);
 	if (is_start(e))
-		return push(t, json_null(), e);
+		return push_level(t, json_null(), e);
 	if (is_end(e))
-		return pop(t, &unused);
+		return pop_level(t, &unused);
 	if (e->type == YAML_ALIAS_EVENT)
-		return expand(t, e, &unused);
+		return expand_alias(t, e, &unused);
 	return e->type == YAML_SCALAR_EVENT ? keep_scalar(t, e, json_null()) : 0;
 }
 
-static int run(struct tree *t, const char *text, size_t n, int (*on_event)(struct tree *, const yaml_event_t *),
-               size_t max_events)
+static int walk_events(struct tree *t, const char *text, size_t n, int (*on_event)(struct tree *, const yaml_event_t *),
+                       size_t max_events)
 {
-	int code = yaml_source_init(&t->source, text, n, t->err);
-	if (code != 0)
-		return code;
+	TRY(yaml_source_init(&t->source, text, n, t->err));
 	t->anchors = json_object();
+	int code = 0;
 	for (bool is_over = false; code == 0 && !is_over;) {
 		yaml_event_t e;
 		code = yaml_source_next(&t->source, &e, t->err);
@@ -416,34 +412,41 @@ static int run(struct tree *t, const char *text, size_t n, int (*on_event)(struc
 	return code;
 }
 
-// A small file can spread its aliases over many valid documents. Counting them first saves reading millions of values before the refusal.
+// A small file can spread its aliases over many valid documents. Counting the aliases first saves reading millions of
+// values before the refusal.
 static int preview_aliases(const char *text, size_t n, struct error *err)
 {
 	struct error found = {};
 	struct tree t = { .err = &found };
 	if (memchr(text, '*', n) != nullptr && memchr(text, '&', n) != nullptr)
-		(void)run(&t, text, n, count_event, PREVIEW_EVENTS);
+		(void)walk_events(&t, text, n, count_event, PREVIEW_EVENTS);
 	const bool is_past = t.n_aliased > YAML_ALIASED_MAX || t.n_aliased_pools > YAML_ALIASED_POOLS_MAX;
 	return is_past ? error_set(err, ERR_LIMIT, "%s", found.text) : 0;
+}
+
+static void tree_fini(struct tree *t)
+{
+	json_decref(t->levels[0].container);
+	memory_free(t->places);
 }
 
 int yaml_tree_parse(const char *text, size_t n, bool splits, document_part_fn take, void *user, struct error *err)
 {
 	json_t *documents = json_array();
+	SCOPED(tree_fini)
 	struct tree t = {
 		.levels[0] = { .container = documents, .is_split = splits }, .take = take, .user = user, .err = err
 	};
-	int code = documents != nullptr ? preview_aliases(text, n, err) : no_memory(&t);
-	if (code == 0)
-		code = run(&t, text, n, build_event, SIZE_MAX);
-	if (code == 0 && t.levels[0].n_elements == 0)
-		code = error_set(err, ERR_INVALID, "is empty, or has only comments or null");
+	if (documents == nullptr)
+		return no_memory(&t);
+	TRY(preview_aliases(text, n, err));
+	TRY(walk_events(&t, text, n, build_event, SIZE_MAX));
+	if (t.levels[0].n_elements == 0)
+		return error_set(err, ERR_INVALID, "is empty, or has only comments or null");
 	json_t *root = json_array_size(documents) == 1 ? json_array_get(documents, 0) : documents;
-	if (code == 0 && !splits && take(&(struct document_part){ root, "", false }, user, err) != 0)
-		code = locate(&t);
-	json_decref(documents);
-	memory_free(t.places);
-	return code;
+	if (!splits && take(&(struct document_part){ root, "", false }, user, err) != 0)
+		return locate_error(&t);
+	return 0;
 }
 
 static int take_root(const struct document_part *part, void *user, struct error *err)
@@ -468,9 +471,8 @@ int yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *us
 	} levels[YAML_DEPTH_MAX + 1] = {};
 	uint32_t depth = 0;
 	struct yaml_source source;
-	int code = yaml_source_init(&source, text, n, nullptr);
-	if (code != 0)
-		return code;
+	TRY(yaml_source_init(&source, text, n, nullptr));
+	int code = 0;
 	size_t n_values = 0;
 	for (bool is_over = false; code == 0 && !is_over;) {
 		yaml_event_t e;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/vips/changes/vip_line.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/cli/vips/changes/apply_commands.h"
@@ -13,13 +14,13 @@
 
 // ---- arguments ----
 
-// The binding skips empty items and escapes stray bytes. Either would make another VIP than was meant.
+// Refuses empty list items and invalid UTF-8. The binding would skip the former and escape the latter, and so create a
+// different VIP than the user meant.
 static int check_option(const struct parameter *p, const char *text, struct error *err)
 {
-	json_t *string = json_string(text);
+	json_auto_t *string = json_string(text);
 	if (string == nullptr)
 		return error_set(err, ERR_INVALID, "is not valid UTF-8");
-	json_decref(string);
 	return p->is_list ? list_check_complete(text, err) : 0;
 }
 
@@ -50,7 +51,6 @@ static int refuse_missing(const struct command *c, const char *option, struct er
 static int bind_arguments(struct cli *cli, struct error *err)
 {
 	const struct options *o = cli->options;
-	struct vip_line line;
 	if (!options_has(o, "--to") && (options_has(o, "--port") || !options_has(o, "--snat")))
 		return refuse_missing(cli->command, "--to", err);
 	if (options_has(o, "--to") && !options_has(o, "--port"))
@@ -58,19 +58,19 @@ static int bind_arguments(struct cli *cli, struct error *err)
 	EACH_PARAMETER (p, cli->command->options)
 		if (options_get(o, p->name) != nullptr && check_option(p, options_get(o, p->name), err) != 0)
 			return error_prefix(err, "%s: ", p->name);
-	if (options_has(o, "--labels") && bind_labels(options_get(o, "--labels"), cli->args, err) != 0)
-		return err->code;
-	int code = vip_line_parse(&line, cli->args, err);
-	if (code == 0 && options_is_repeated(o, "--probe") && (line.has_targets || options_is_repeated(o, "--port")))
-		code = error_set(err, ERR_INVALID,
+	if (options_has(o, "--labels"))
+		TRY(bind_labels(options_get(o, "--labels"), cli->args, err));
+	SCOPED(vip_line_fini) struct vip_line line = {};
+	TRY(vip_line_parse(&line, cli->args, err));
+	if (options_is_repeated(o, "--probe") && (line.has_targets || options_is_repeated(o, "--port")))
+		return error_set(err, ERR_INVALID,
 		                 "--probe: is given twice; write one list, such as --port 80:8080,443:8443 --probe http,tls");
-	vip_line_fini(&line);
-	return code;
+	return 0;
 }
 
 // ---- outcomes ----
 
-// False: the error is about no option that was given.
+// Renames the error's field to the option that set it. Returns false if the error concerns none of the given options.
 static bool name_option(const struct cli *cli, struct error *err)
 {
 	EACH_PARAMETER (p, cli->command->options) {
@@ -112,7 +112,7 @@ static bool has_probe(const json_t *document)
 	return false;
 }
 
-// Takes the result.
+// Prints the outcome, and waits until the VIP is served. Takes ownership of `result`.
 static enum status report_and_wait(struct cli *cli, json_t *result)
 {
 	const char *outcome = json_get_text(result, "result");

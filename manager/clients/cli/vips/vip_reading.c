@@ -15,7 +15,8 @@ struct listing {
 	struct table *tables[2]; // without and with names: only the last page decides
 };
 
-// A mux that does not answer would delay each further page.
+// Returns the VIP's health. If it lacks the muxes' report of arrivals, later pages no longer request that report,
+// because a mux that does not answer would delay each of them.
 static json_t *take_health(const struct listing *l, const json_t *status)
 {
 	json_t *health = json_object_get(status, "health");
@@ -60,13 +61,15 @@ static enum status print_table(struct cli *cli, struct listing *l)
 static bool check_filters(const char *owner, const char *selector)
 {
 	struct error err = {};
-	if (owner != nullptr && (!label_is_word(owner) || strlen(owner) >= NAME_BYTES))
+	if (owner != nullptr && (!label_is_word(owner) || strlen(owner) >= NAME_BYTES)) {
 		cli_complain("--owner: " LABEL_WORD_RULE " (at most 63)");
-	else if (selector != nullptr && selector_parse(selector, &(struct selector){}, &err) != 0)
+		return false;
+	}
+	if (selector != nullptr && selector_parse(selector, &(struct selector){}, &err) != 0) {
 		cli_complain("--selector: %s", err.text);
-	else
-		return true;
-	return false;
+		return false;
+	}
+	return true;
 }
 
 enum status list_vips(struct cli *cli, const char *operand)
@@ -109,12 +112,13 @@ static enum status get_status(struct cli *cli, json_t **ret_status)
 
 enum status show_vip(struct cli *cli, const char *operand)
 {
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
 	const enum status status = get_status(cli, &result);
-	if (status == STATUS_DONE && cli->options->is_json)
+	if (status != STATUS_DONE)
+		return status;
+	if (cli->options->is_json)
 		cli_print_json(json_incref(json_object_get(result, "document")));
-	else if (status == STATUS_DONE)
+	else
 		vip_view_print(result);
-	json_decref(result);
-	return status;
+	return STATUS_DONE;
 }

@@ -10,7 +10,7 @@
 #include "manager/clients/cli/vips/traffic_view.h"
 #include "manager/clients/documents/json_values.h"
 
-static unsigned number(const json_t *object, const char *field)
+static unsigned get_unsigned(const json_t *object, const char *field)
 {
 	return (unsigned)json_get_number(object, field);
 }
@@ -115,8 +115,8 @@ static void print_vm(const json_t *document, const json_t *vm)
 	printf(", %s%s%s\n", json_get_flag(config, "as_is") ? "as it is" : "translated",
 	       json_get_flag(config, "dhcp") ? ", by DHCP" : "",
 	       json_get_flag(config, "direct") ? ", announced by its host" : "");
-	if (number(config, "prefix_length") != 0)
-		printf("prefix   %s/%u\n", json_get_text(document, "vip"), number(config, "prefix_length"));
+	if (get_unsigned(config, "prefix_length") != 0)
+		printf("prefix   %s/%u\n", json_get_text(document, "vip"), get_unsigned(config, "prefix_length"));
 	if (n_access > 0)
 		printf("access   %zu prefixes in \"allow\" and \"deny\"\n", n_access);
 	if (json_given(vm, "trouble") != nullptr)
@@ -127,7 +127,7 @@ static void print_vm(const json_t *document, const json_t *vm)
 
 static void add_dip(struct table *t, json_t *endpoint, json_t *dip)
 {
-	json_t *row = json_copy(dip);
+	json_auto_t *row = json_copy(dip);
 	json_object_set(row, "of", endpoint);
 	if (dip_view_is_server(row))
 		json_object_del(row, "vm");
@@ -135,11 +135,10 @@ static void add_dip(struct table *t, json_t *endpoint, json_t *dip)
 		json_object_set(row, "port", json_object_get(endpoint, "ports"));
 	if (json_get_flag(dip, "backup"))
 		json_object_set_new(row, "role", json_string("backup"));
-	if (number(dip, "start_percent") < 100)
+	if (get_unsigned(dip, "start_percent") < 100)
 		json_object_set_new(row, "weight",
-		                    json_sprintf("%u*%u%%", number(dip, "weight"), number(dip, "start_percent")));
+		                    json_sprintf("%u*%u%%", get_unsigned(dip, "weight"), get_unsigned(dip, "start_percent")));
 	table_add_row(t, row);
-	json_decref(row);
 }
 
 static bool lists_a_server(const json_t *endpoints)
@@ -170,8 +169,8 @@ static void print_dips(const json_t *endpoints)
 	table_destroy(t);
 }
 
-// This part of each endpoint that has it, with the endpoint's name.
-static json_t *collect(const json_t *endpoints, const char *part)
+// Returns a row for each endpoint that has the field `part`: a copy of that field, with the endpoint's name added.
+static json_t *collect_endpoint_rows(const json_t *endpoints, const char *part)
 {
 	json_t *rows = json_array();
 	for (size_t i = 0; i < json_array_size(endpoints); i++) {
@@ -212,10 +211,11 @@ static void print_down(const json_t *endpoints, const json_t *status)
 		if (json_given(v, "new_connections") == nullptr)
 			continue;
 		printf("%sendpoint %s: all down (%u of %u unhealthy, %u on hosts that are gone, %u drained",
-		       n++ == 0 ? "\n" : "", json_get_text(e, "name"), number(v, "unhealthy"), number(e, "n_dips"),
-		       number(v, "host_gone"), number(v, "drained"));
-		if (number(v, "detached") + number(v, "port_closed") > 0)
-			printf(", %u detached, %u with their port closed", number(v, "detached"), number(v, "port_closed"));
+		       n++ == 0 ? "\n" : "", json_get_text(e, "name"), get_unsigned(v, "unhealthy"), get_unsigned(e, "n_dips"),
+		       get_unsigned(v, "host_gone"), get_unsigned(v, "drained"));
+		if (get_unsigned(v, "detached") + get_unsigned(v, "port_closed") > 0)
+			printf(", %u detached, %u with their port closed", get_unsigned(v, "detached"),
+			       get_unsigned(v, "port_closed"));
 		printf("): %s\n", describe_fate(v));
 	}
 	if (json_get_flag(json_object_get(status, "health"), "withdrawn") && json_given(status, "route") == nullptr)
@@ -227,11 +227,11 @@ static void print_backups(const json_t *endpoints)
 	for (size_t i = 0, n = 0; i < json_array_size(endpoints); i++) {
 		const json_t *e = json_array_get(endpoints, i);
 		const json_t *v = json_object_get(e, "verdict");
-		if (number(v, "backups_serving") == 0)
+		if (get_unsigned(v, "backups_serving") == 0)
 			continue;
 		printf("%sendpoint %s: backups serve, because ", n++ == 0 ? "\n" : "", json_get_text(e, "name"));
-		if (number(e, "min_backends") > 1)
-			printf("fewer than %u other backends are eligible\n", number(e, "min_backends"));
+		if (get_unsigned(e, "min_backends") > 1)
+			printf("fewer than %u other backends are eligible\n", get_unsigned(e, "min_backends"));
 		else
 			puts("no other backend is eligible");
 	}
@@ -239,20 +239,19 @@ static void print_backups(const json_t *endpoints)
 
 static void print_generations(const json_t *endpoints)
 {
-	json_t *rows = collect(endpoints, "generations");
+	json_auto_t *rows = collect_endpoint_rows(endpoints, "generations");
 	bool has_by_client = false;
 	for (size_t i = 0; i < json_array_size(rows); i++)
-		has_by_client |= number(json_array_get(rows, i), "by_client") > 0;
+		has_by_client |= get_unsigned(json_array_get(rows, i), "by_client") > 0;
 	print_paragraph(has_by_client ? "ENDPOINT <GENERATIONS=count <BY-CLIENT SINCE <DIPS <EARLIER OLDEST-GOES"
 	                              : "ENDPOINT <GENERATIONS=count SINCE <DIPS <EARLIER OLDEST-GOES",
 	                json_incref(rows));
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		const json_t *row = json_array_get(rows, i);
-		if (number(row, "merged") > 0)
+		if (get_unsigned(row, "merged") > 0)
 			printf("%s: older generations are merged; agents search %u backends for their connections\n",
-			       json_get_text(row, "endpoint"), number(row, "merged"));
+			       json_get_text(row, "endpoint"), get_unsigned(row, "merged"));
 	}
-	json_decref(rows);
 }
 
 // ---- the whole ----
@@ -263,8 +262,8 @@ static void print_snat(const json_t *policy, const json_t *snat)
 	if (json_get_flag(policy, "as_is"))
 		puts("as_is    snat translates only the connections that its DIPs open from the VIP");
 	printf("snat     range_size %u, first_port %u, prealloc_ports %u, max_ports_per_dip %u, idle_s %u\n",
-	       number(policy, "range_size"), number(policy, "first_port"), number(snat, "prealloc_ports"),
-	       number(policy, "max_ports_per_dip"), number(policy, "idle_s"));
+	       get_unsigned(policy, "range_size"), get_unsigned(policy, "first_port"), get_unsigned(snat, "prealloc_ports"),
+	       get_unsigned(policy, "max_ports_per_dip"), get_unsigned(policy, "idle_s"));
 	print_paragraph("@SNAT-DIP=dip HOST VM", json_incref(json_object_get(snat, "dips")));
 }
 
@@ -293,7 +292,7 @@ void vip_view_print(const json_t *status)
 	const json_t *document = json_object_get(status, "document");
 	const json_t *endpoints = json_object_get(status, "endpoints");
 	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", member_name_of_field(status, "vip"),
-	       json_get_text(status, "tenant"), number(document, "drain_s"));
+	       json_get_text(status, "tenant"), get_unsigned(document, "drain_s"));
 	print_naming(status);
 	const json_t *health = json_object_get(status, "health");
 	if (json_given(health, "observed") != nullptr)
@@ -310,7 +309,8 @@ void vip_view_print(const json_t *status)
 		print_vm(document, json_object_get(status, "vm"));
 	if (json_array_size(endpoints) > 0) {
 		print_dips(endpoints);
-		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN", collect(endpoints, "probe"));
+		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN",
+		                collect_endpoint_rows(endpoints, "probe"));
 		print_down(endpoints, status);
 		print_backups(endpoints);
 		print_generations(endpoints);
