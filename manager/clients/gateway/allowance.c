@@ -3,6 +3,7 @@
 #include <malloc.h>
 #include <sys/param.h>
 
+#include "common/base/scope.h"
 #include "manager/core/trust/share.h"
 
 // A tree of JSON cannot be refused while it grows, so an input counts in advance for the tree that it may become.
@@ -83,7 +84,7 @@ void allowance_end(struct allowance *a)
 
 static uint64_t fetch_quota_mb(const struct allowance *a)
 {
-	struct store quotas = {};
+	SCOPED(store_fini) struct store quotas = {};
 	uint64_t n_mb = (uint64_t)a->n_tenants * SHARE_DOCUMENTS_MB;
 	if (client_query(a->client, query_all(OBJECT_QUOTA, 0), &quotas, &(struct error){}) != 0)
 		return n_mb;
@@ -91,11 +92,11 @@ static uint64_t fetch_quota_mb(const struct allowance *a)
 		const struct quota *quota = store_at(&quotas.quotas, i);
 		n_mb += MAX(quota->max_mb, SHARE_DOCUMENTS_MB) - SHARE_DOCUMENTS_MB;
 	}
-	store_fini(&quotas);
 	return n_mb;
 }
 
-// The default quota does not bind operators, so a tenant may have more.
+// Returns the size of the documents that the caller's tenants have stored. It may exceed the default quota, which does
+// not bind operators.
 static uint64_t fetch_stored_mb(const struct allowance *a)
 {
 	const struct message request = { .type = MESSAGE_SHARES_REQUEST };

@@ -1,5 +1,7 @@
 #include "manager/clients/gateway/answer.h"
 
+#include "common/base/scope.h"
+
 #define POLICY_OF_DATA "default-src 'none'; frame-ancestors 'none'"
 #define POLICY_OF_CONSOLE                                                                                         \
 	POLICY_OF_DATA "; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " \
@@ -13,7 +15,8 @@ static void add_default(struct http_answer *a, const char *name, const char *val
 	http_answer_add(a, name, value);
 }
 
-static struct http_answer begin(struct gateway *g, unsigned status, const char *type, const struct http_answer *extra)
+static struct http_answer begin_answer(struct gateway *g, unsigned status, const char *type,
+                                       const struct http_answer *extra)
 {
 	struct http_answer a = extra != nullptr ? *extra : (struct http_answer){};
 	a.status = status;
@@ -32,7 +35,7 @@ static struct http_answer begin(struct gateway *g, unsigned status, const char *
 
 void answer_send(struct gateway *g, struct http_request *r, const struct reply *reply, const struct http_answer *extra)
 {
-	struct http_answer a = begin(g, reply->status, reply->type, extra);
+	struct http_answer a = begin_answer(g, reply->status, reply->type, extra);
 	const bool is_gzipped = reply->gzipped != nullptr && http_accepts(http_request_field(r, "Accept-Encoding"), "gzip");
 	a.body = is_gzipped ? reply->gzipped : reply->body;
 	char copy[64];
@@ -47,9 +50,8 @@ void answer_send(struct gateway *g, struct http_request *r, const struct reply *
 
 void answer_problem(struct gateway *g, struct http_request *r, const struct problem *p, const struct http_answer *extra)
 {
-	struct reply reply = reply_from_problem(p);
+	SCOPED(reply_fini) struct reply reply = reply_from_problem(p);
 	answer_send(g, r, &reply, extra);
-	reply_fini(&reply);
 }
 
 void answer_file(struct gateway *g, struct http_request *r, const struct reply *file)
@@ -101,6 +103,6 @@ void answer_begin_stream(struct exchange *x)
 	struct http_answer extra = {};
 	http_answer_add(&extra, "X-Accel-Buffering", "no");
 	http_answer_add(&extra, "Cache-Control", "no-store, no-transform");
-	const struct http_answer head = begin(x->gateway, 200, "text/event-stream", &extra);
+	const struct http_answer head = begin_answer(x->gateway, 200, "text/event-stream", &extra);
 	http_stream_begin(x->request, &head);
 }

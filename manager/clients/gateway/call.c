@@ -22,7 +22,7 @@ enum { COPY_DELAY_MS = 4000 };
 
 // ---- on a worker's thread ----
 
-static bool fail(const struct api_call *api, struct problem *p)
+static bool report_call_failure(const struct api_call *api, struct problem *p)
 {
 	problem_from_call(p, api);
 	return false;
@@ -46,22 +46,19 @@ static bool bind_to_current_etag(struct call *c, struct problem *p)
 	char tag[REPLY_ETAG_BYTES];
 	if (get == nullptr)
 		return problem_set_field(p, 400, "If-Match", "must be a single ETag here");
-	json_t *args = json_object();
-	json_t *result = nullptr;
-	const bool is_known =
-		arguments_read_path(get, c->path, args, p) &&
-		(operation_run(get, &look, args, &result) == 0 || look.err.code == ERR_NOT_FOUND || fail(&look, p));
-	json_decref(args);
-	json_decref(result);
-	if (!is_known)
+	json_auto_t *args = json_object();
+	json_auto_t *result = nullptr;
+	if (!arguments_read_path(get, c->path, args, p))
 		return false;
+	if (operation_run(get, &look, args, &result) != 0 && look.err.code != ERR_NOT_FOUND)
+		return report_call_failure(&look, p);
 	text_format(tag, sizeof tag, "%" PRIu64, look.etag);
 	if (look.err.code != 0 || !http_etag_matches(c->if_match, tag))
 		return problem_set_field(p, 412, "If-Match", "the object does not exist, or has another ETag");
 	return arguments_read_conditions(c->op, tag, nullptr, c->args, &(bool){ false }, p);
 }
 
-// A look that fails leaves the result of the previous one.
+// Waits up to `look_ms` for the nodes' acknowledgements. If that fails, the result keeps the previous look's answer.
 static bool look_at_acks(struct call *c, uint32_t look_ms)
 {
 	const int code = acks_wait(c->api.client, json_get_number(c->result, "version"), look_ms, c->result, &c->api.err);
@@ -71,29 +68,29 @@ static bool look_at_acks(struct call *c, uint32_t look_ms)
 	return code == 0 || wait != nullptr;
 }
 
-static bool operate(struct call *c, struct problem *p)
+static bool run_operation(struct call *c, struct problem *p)
 {
 	if (!path_guard_check(&c->api, c->op, c->path, c->minds_all_paths, p) ||
 	    !arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
 		return false;
 	if (operation_check(c->op, c->args, &c->api.err) != 0) {
 		api_bad_request(&c->api);
-		return fail(&c->api, p);
+		return report_call_failure(&c->api, p);
 	}
 	if (c->if_match != nullptr && !bind_to_current_etag(c, p))
 		return false;
 	const uint64_t wait_s = json_get_flag(c->args, "dry_run") ? 0 : json_get_number(c->args, "wait");
 	json_object_del(c->args, "wait");
 	if (operation_run(c->op, &c->api, c->args, &c->result) != 0)
-		return fail(&c->api, p);
+		return report_call_failure(&c->api, p);
 	if (c->must_create && strcmp(json_get_text(c->result, "result"), "unchanged") == 0)
 		return problem_set_field(p, 412, "If-None-Match", "the object exists already");
 	c->wait_ms = wait_s * 1000;
 	return true;
 }
 
-// The client for private_show_json. The operations of networks return private addresses themselves, and those must not
-// be taken for DIPs if a subnet overlaps `networks.prefixes`.
+// Returns the client for private_show_json, or NULL for the operations of networks. They return private addresses
+// themselves, which must not be taken for DIPs if a subnet overlaps `networks.prefixes`.
 static struct client *translator_of(const struct call *c)
 {
 	return strncmp(c->op->path, "/v1/networks", strlen("/v1/networks")) == 0 ? nullptr : c->api.client;
@@ -108,10 +105,8 @@ struct printed_list {
 static bool print_item(struct list_printer *printer, json_t *item)
 {
 	struct printed_list *list = (struct printed_list *)printer;
-	json_t *shown = private_show_json(translator_of(list->call), json_incref(item));
-	const bool is_printed = reply_print_item(&list->text, shown);
-	json_decref(shown);
-	return is_printed;
+	json_auto_t *shown = private_show_json(translator_of(list->call), json_incref(item));
+	return reply_print_item(&list->text, shown);
 }
 
 static bool changes_nothing(const struct call *c)
@@ -128,26 +123,26 @@ static void finish_change(struct call *c)
 		                      json_string("the gateway had too little memory to find all warnings about this change"));
 }
 
-static bool produce(struct call *c, struct problem *p)
+static bool produce_reply(struct call *c, struct problem *p)
 {
 	const bool is_first = c->result == nullptr;
 	if (c->unproven != nullptr && !persons_provide_token(&c->api, c->unproven, &c->peer, p))
 		return false;
 	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : nullptr, &c->peer, &c->api.err) != 0)
-		return fail(&c->api, p);
+		return report_call_failure(&c->api, p);
 	client_accept_copy(c->api.client, c->accepts_copy);
 	if (c->accepts_copy)
 		client_allow_delay(c->api.client, COPY_DELAY_MS);
 	if (is_first)
 		allowance_begin(&c->allowance, c->api.client, changes_nothing(c));
 	if (c->op == &metrics_page_row)
-		return metrics_page_make(&c->api, c->args, c->gauges, &c->reply) == 0 || fail(&c->api, p);
-	if (is_first && !operate(c, p))
+		return metrics_page_make(&c->api, c->args, c->gauges, &c->reply) == 0 || report_call_failure(&c->api, p);
+	if (is_first && !run_operation(c, p))
 		return false;
 	if (is_first && !c->allowance.is_read && client_has_lifted_limit(c->api.client))
 		finish_change(c);
 	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
-		return fail(&c->api, p);
+		return report_call_failure(&c->api, p);
 	c->result = private_show_json(translator_of(c), c->result);
 	if (c->op->is_stream && c->filter == nullptr)
 		c->filter = private_show_json(translator_of(c), json_copy(c->args));
@@ -164,7 +159,7 @@ static bool produce(struct call *c, struct problem *p)
 	return true;
 }
 
-static void run(struct job *job, struct client *client)
+static void run_call(struct job *job, struct client *client)
 {
 	struct call *c = (struct call *)job;
 	const bool is_read = strcmp(c->op->method, "GET") == 0;
@@ -179,7 +174,7 @@ static void run(struct job *job, struct client *client)
 	c->api.managers = client_config_of(client);
 	client_set_reading(client, is_read && !c->op->follows_change);
 	reply_fini(&c->reply);
-	bool is_done = produce(c, &p);
+	bool is_done = produce_reply(c, &p);
 	if (is_done && list.text != nullptr)
 		reply_insert_list(&c->reply, list.text);
 	else
@@ -212,7 +207,7 @@ static void run(struct job *job, struct client *client)
 	}
 }
 
-// ---- on the loop's ----
+// ---- on the loop's thread ----
 
 static void note_verdict(struct gateway *g, struct call *c)
 {
@@ -227,7 +222,8 @@ static void note_verdict(struct gateway *g, struct call *c)
 	}
 }
 
-// False: another run would meet the same shortage.
+// Returns true if the call ran short of memory and may succeed in another run. It may close spare connections to make
+// room.
 static bool may_run_again(struct gateway *g, struct allowance *a)
 {
 	if (a->shortage != SHORTAGE_OF_BUDGET || a->has_closed_connections)
@@ -274,7 +270,7 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 		json_decref(args);
 		return nullptr;
 	}
-	c->job = (struct job){ .ticket.lane = &x->account->lane, .kind = op, .run = run, .on_done = on_job_done };
+	c->job = (struct job){ .ticket.lane = &x->account->lane, .kind = op, .run = run_call, .on_done = on_job_done };
 	c->api.figures = x->gateway->sampler.history;
 	c->allowance = (struct allowance){ .job = &c->job, .budget = &x->gateway->budget };
 	if (x->caller != nullptr && x->caller->is_tenant)
@@ -294,7 +290,8 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 	return c;
 }
 
-// A few aliases can stand for as many values as the largest body has.
+// Returns the size that the scheduler assumes for a body. YAML with aliases counts as the largest body, because a few
+// aliases can stand for as many values.
 static size_t weigh_body(const struct http_body *body, bool is_yaml)
 {
 	const size_t n = http_body_size(body);
@@ -304,8 +301,9 @@ static size_t weigh_body(const struct http_body *body, bool is_yaml)
 	return n;
 }
 
-// Placers see no VIPs, and only its own names could mislead the reads of a single tenant. Without a leader, the few
-// reads that still work must not wait for one.
+// Copies the path, and decides whether path_guard_check compares it with all escaping VIP names. That is needless for
+// placers, which see no VIPs, and for the reads of a single tenant, which only its own names could mislead. The few
+// reads that work without a leader skip the comparison during an outage, because it would wait for a leader.
 bool call_set_path(struct call *c, struct span path)
 {
 	const struct known_caller *caller = c->caller;

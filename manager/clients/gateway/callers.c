@@ -4,11 +4,12 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/documents/json_values.h"
 
 enum { BAD_TOKEN_KEPT_US = 60000000 };
 
-static int compare(const void *a, const void *b)
+static int compare_keys(const void *a, const void *b)
 {
 	return memcmp(a, b, sizeof(struct caller_key));
 }
@@ -19,30 +20,29 @@ static struct caller_key make_key(const struct callers *all, const char *text)
 		                          siphash24(all->secrets[1], text, strlen(text)) } };
 }
 
-static void *find(void *const *tree, struct caller_key key)
+static void *lookup_in_tree(void *const *tree, struct caller_key key)
 {
-	void **found = tfind(&key, tree, compare);
+	void **found = tfind(&key, tree, compare_keys);
 	return found != nullptr ? *found : nullptr;
 }
 
 static void *find_or_insert(void **tree, struct caller_key key, size_t size)
 {
-	struct caller_key *item = find(tree, key);
-	if (item != nullptr)
-		return item;
-	item = memory_array(1, size);
+	void *found = lookup_in_tree(tree, key);
+	if (found != nullptr)
+		return found;
+	SCOPED_MEMORY struct caller_key *item = memory_array(1, size);
 	if (item == nullptr)
 		return nullptr;
 	*item = key;
-	if (tsearch(item, tree, compare) != nullptr)
-		return item;
-	memory_free(item);
-	return nullptr;
+	if (tsearch(item, tree, compare_keys) == nullptr)
+		return nullptr;
+	return TAKE(item);
 }
 
-static void erase(void **tree, void *item)
+static void remove_from_tree(void **tree, void *item)
 {
-	(void)tdelete(item, tree, compare);
+	(void)tdelete(item, tree, compare_keys);
 	memory_free(item);
 }
 
@@ -63,7 +63,7 @@ void callers_fini(struct callers *all)
 
 struct known_caller *callers_lookup(struct callers *all, const char *token)
 {
-	struct known_caller *c = find(&all->by_token, make_key(all, token));
+	struct known_caller *c = lookup_in_tree(&all->by_token, make_key(all, token));
 	if (c == nullptr || c->is_refused)
 		return nullptr;
 	TAILQ_REMOVE(&all->by_use, c, link);
@@ -79,19 +79,19 @@ static void forget_oldest(struct callers *all)
 	if (c == nullptr)
 		return;
 	if (--c->account->n_callers == 0)
-		erase(&all->accounts, c->account);
+		remove_from_tree(&all->accounts, c->account);
 	TAILQ_REMOVE(&all->by_use, c, link);
-	erase(&all->by_token, c);
+	remove_from_tree(&all->by_token, c);
 	all->n--;
 }
 
-static bool enrol(struct callers *all, struct known_caller *c, const json_t *session, uint64_t now_ms)
+static bool enrol_caller(struct callers *all, struct known_caller *c, const json_t *session, uint64_t now_ms)
 {
 	if (all->n >= CALLERS_MAX)
 		forget_oldest(all);
 	c->account = find_or_insert(&all->accounts, make_key(all, json_get_text(session, "who")), sizeof *c->account);
 	if (c->account == nullptr) {
-		erase(&all->by_token, c);
+		remove_from_tree(&all->by_token, c);
 		return false;
 	}
 	if (c->account->n_callers++ == 0 && strcmp(json_get_text(session, "role"), "operator") == 0)
@@ -102,7 +102,8 @@ static bool enrol(struct callers *all, struct known_caller *c, const json_t *ses
 	return true;
 }
 
-// A grant can widen between the check of a token and its next use. So an identity that has one shares answers only with itself.
+// Callers with the same key may share answers. A grant can widen between the check of a token and its next use, so an
+// identity with a grant gets a key of its own.
 static struct caller_key make_visibility_key(const struct callers *all, const json_t *session)
 {
 	const char *role = json_get_text(session, "role");
@@ -115,7 +116,7 @@ static struct caller_key make_visibility_key(const struct callers *all, const js
 struct known_caller *callers_learn(struct callers *all, const char *token, const json_t *session, uint64_t asked_ms)
 {
 	struct known_caller *c = find_or_insert(&all->by_token, make_key(all, token), sizeof *c);
-	if (c == nullptr || (c->account == nullptr && !enrol(all, c, session, asked_ms)))
+	if (c == nullptr || (c->account == nullptr && !enrol_caller(all, c, session, asked_ms)))
 		return nullptr;
 	if (asked_ms < c->verified_ms) // a later answer has overtaken this one
 		return c;

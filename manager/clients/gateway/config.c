@@ -1,5 +1,6 @@
 #include "manager/clients/gateway/config.h"
 
+#include "common/base/scope.h"
 #include "common/io/json/json_text.h"
 #include "common/io/node/node_config.h"
 #include "common/model/limits.h"
@@ -23,7 +24,7 @@ static void read_limits(struct json_reader *outer, struct gateway_limits *l)
 {
 	struct json_reader r;
 	json_t *given = json_reader_object(outer, "limits", false);
-	json_t *object = given != nullptr ? json_incref(given) : json_object();
+	json_auto_t *object = given != nullptr ? json_incref(given) : json_object();
 	json_reader_init(&r, object, "limits.", outer->err);
 	l->body_bytes = read_number(&r, "body_bytes", 1024, DOCUMENT_BYTES_MAX, DOCUMENT_BYTES_MAX);
 	l->requests_per_s = read_number(&r, "requests_per_s", 1, 1000000, 5000);
@@ -33,7 +34,6 @@ static void read_limits(struct json_reader *outer, struct gateway_limits *l)
 	l->managers_ms = read_number(&r, "managers_ms", 100, 60000, 10000);
 	const int code = json_reader_finish(&r);
 	(void)code; // `outer` has it, too
-	json_decref(object);
 }
 
 static void read_certificate(struct json_reader *r, struct gateway_config *c)
@@ -105,19 +105,16 @@ int gateway_config_read(json_t *root, struct gateway_config *ret_config, struct 
 	(void)read_text(&r, "console", c.console, sizeof c.console);
 	c.n_workers = read_number(&r, "workers", 4, 128, 16);
 	read_limits(&r, &c.limits);
-	const int code = json_reader_finish(&r);
-	if (code == 0)
-		*ret_config = c;
-	return code;
+	TRY(json_reader_finish(&r));
+	*ret_config = c;
+	return 0;
 }
 
 int gateway_config_read_file(const char *path, struct gateway_config *ret_config, struct error *err)
 {
-	json_t *root;
-	int code = json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err);
-	if (code != 0)
-		return code;
-	code = gateway_config_read(root, ret_config, err);
-	json_decref(root);
-	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
+	json_auto_t *root = nullptr;
+	TRY(json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err));
+	if (gateway_config_read(root, ret_config, err) != 0)
+		return error_prefix(err, "%s: ", path);
+	return 0;
 }

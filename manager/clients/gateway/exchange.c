@@ -33,7 +33,8 @@ static struct sender read_sender(const struct exchange *x, char cookies[HTTP_HEA
 
 // ---- answering ----
 
-// A session's token goes into a cookie that scripts cannot read, and stays out of the body. NULL: the cookie does not change.
+// Returns the value of Set-Cookie, or NULL if the cookie does not change. A session's token goes into a cookie that
+// scripts cannot read, and stays out of the body.
 static const char *make_cookie(const struct exchange *x, struct call *c, char buf[SENDER_COOKIE_BYTES])
 {
 	char cookies[HTTP_HEAD_MAX_BYTES];
@@ -58,7 +59,7 @@ static const char *remove_root_cookie(const struct exchange *x, char buf[SENDER_
 	return sender_remove_root_cookie(&sender, buf);
 }
 
-static const char *locate(const struct exchange *x, const struct call *c, char *buf, size_t size)
+static const char *format_location(const struct exchange *x, const struct call *c, char *buf, size_t size)
 {
 	const struct span prefix = route_prefix(x->gateway->config->url);
 	if (!span_copy(prefix, buf, size))
@@ -81,7 +82,8 @@ static void answer_change(struct exchange *x, struct call *c)
 		http_answer_add(&extra, "Set-Cookie", make_cookie(x, c, cookie));
 		if (strcmp(x->op->name, "session.end") == 0)
 			http_answer_add(&extra, "Set-Cookie", remove_root_cookie(x, root_cookie));
-		http_answer_add(&extra, "Location", c->reply.status == 201 ? locate(x, c, location, sizeof location) : nullptr);
+		http_answer_add(&extra, "Location",
+		                c->reply.status == 201 ? format_location(x, c, location, sizeof location) : nullptr);
 	}
 	if (x->sign_on.config != nullptr && c->result != nullptr && strcmp(x->op->name, "session.end") == 0)
 		streams_end_of_person(x->gateway, x->sign_on.person);
@@ -111,7 +113,7 @@ static void on_run(struct call *c)
 	call_destroy(c);
 }
 
-static void run(struct exchange *x)
+static void run_exchange(struct exchange *x)
 {
 	struct call *c = call_create(x, x->op, x->args, on_run, x);
 	char tags[HTTP_HEAD_MAX_BYTES];
@@ -158,7 +160,7 @@ static void move_to_account(struct exchange *x, struct known_caller *caller)
 	callers_count_request(&x->gateway->callers, x->account, 1);
 }
 
-// False: the gateway would be crowded with this much more, even without the connections that it can spare.
+// Closes spare connections if `n_bytes` more would crowd the gateway. Returns false if it would be crowded even then.
 static bool make_room(struct gateway *g, size_t n_bytes)
 {
 	return !gateway_is_crowded(g, n_bytes) || (http_server_close_spare(g->http) && !gateway_is_crowded(g, n_bytes));
@@ -183,7 +185,8 @@ static bool check_share(const struct exchange *x, struct problem *p)
 	return exchange_check_room(x, p);
 }
 
-// A refusal that nobody reads must not count against the others' connections.
+// Moves the request to the anonymous account, and refuses it. A refusal that the peer never reads must not count
+// against other callers' connections.
 static void refuse_admission(struct exchange *x, const struct problem *p, const struct http_answer *extra)
 {
 	move_to_account(x, nullptr);
@@ -208,7 +211,7 @@ static bool refuse_guessing(const struct exchange *x)
 
 // ---- receiving ----
 
-// Makes room for the whole body, or for the next piece of a chunked one. False: it has to wait.
+// Makes room for the whole body, or for the next piece of a chunked body. Returns false if the body has to wait.
 static bool reserve_body(struct exchange *x)
 {
 	struct account *a = x->account;
@@ -245,7 +248,7 @@ void exchange_on_body(struct http_request *r, const char *bytes, size_t n)
 		answer_problem(x->gateway, r, &p, nullptr);
 	} else if (n == 0) {
 		if (!refuse_guessing(x))
-			run(x);
+			run_exchange(x);
 	} else if (!http_body_append(&x->body, bytes, n)) {
 		answer_no_memory(x);
 	} else if (r->declared_bytes == 0 && !reserve_body(x)) {
@@ -254,7 +257,7 @@ void exchange_on_body(struct http_request *r, const char *bytes, size_t n)
 	}
 }
 
-static void proceed(struct exchange *x)
+static void dispatch_exchange(struct exchange *x)
 {
 	if (x->is_stream)
 		streams_open(x);
@@ -263,9 +266,9 @@ static void proceed(struct exchange *x)
 	else if (x->request->has_body)
 		http_read_body(x->request);
 	else if (x->max_age_ms != 0)
-		shared_serve(x, run);
+		shared_serve(x, run_exchange);
 	else
-		run(x);
+		run_exchange(x);
 }
 
 // Some reads, such as the status, work without a leader, because each manager can verify a token.
@@ -284,7 +287,7 @@ static void on_verified(struct call *c)
 		move_to_account(x, c->caller);
 	x->accepts_copy &= c->result != nullptr; // the managers have just failed to show one
 	if (c->reply.status >= 500 && may_try_without_leader(x))
-		run(x);
+		run_exchange(x);
 	else if (c->result == nullptr)
 		answer_exchange(x, &c->reply, nullptr);
 	else if (x->caller == nullptr)
@@ -292,14 +295,14 @@ static void on_verified(struct call *c)
 	else if (is_new && !check_share(x, &p))
 		refuse_admission(x, &p, nullptr);
 	else
-		proceed(x);
+		dispatch_exchange(x);
 	call_destroy(c);
 }
 
-static void verify(struct exchange *x)
+static void verify_token(struct exchange *x)
 {
 	if (leader_watch_is_leaderless(&x->gateway->leader) && !x->accepts_copy && may_try_without_leader(x)) {
-		run(x);
+		run_exchange(x);
 		return;
 	}
 	struct call *c = call_create(x, x->gateway->session_show, json_object(), on_verified, x);
@@ -322,7 +325,8 @@ static uint64_t read_max_age_ms(const struct http_request *r)
 	return MIN(seconds, STALE_MAX_S) * 1000;
 }
 
-// A copy may not know of a revocation that this gateway has already seen.
+// Returns true if a manager may answer from its own copy of the state. A refused caller gets no such answer, because
+// the copy may lack a revocation that this gateway has already seen.
 static bool accepts_copy(const struct exchange *x)
 {
 	char list[HTTP_HEAD_MAX_BYTES];
@@ -340,7 +344,7 @@ static bool read_head(struct exchange *x, struct problem *p)
 	char if_match[HTTP_HEAD_MAX_BYTES];
 	struct vip_reference named;
 	const char *range = strcmp(r->method, "PUT") == 0 ? http_request_field(r, "Content-Range") : nullptr;
-	// Only a run of its own checks which VIP such a path means.
+	// A path with the name of a VIP gets no shared answer, because only its own run checks which VIP it means.
 	const bool may_share = x->op->is_shared && !route_read_vip_name(x->path, &named);
 	x->is_stream = x->op->is_stream && strcmp(r->method, "GET") == 0 &&
 	               http_accepts(http_request_field(r, "Accept"), "text/event-stream");
@@ -381,9 +385,9 @@ void exchange_begin(struct gateway *g, struct http_request *r, struct span path,
 	if (refuse_guessing(x))
 		return;
 	if (!op->needs_no_token && (x->caller == nullptr || x->is_stream || x->max_age_ms != 0))
-		verify(x);
+		verify_token(x);
 	else
-		proceed(x);
+		dispatch_exchange(x);
 }
 
 void exchange_on_end(struct http_request *r)
@@ -404,7 +408,8 @@ void exchange_on_end(struct http_request *r)
 	memory_free(x);
 }
 
-// Bodies that wait for each other's memory would otherwise wait for ever.
+// Refuses a body that has waited too long for memory. Bodies that wait for each other's memory would otherwise wait for
+// ever.
 static void give_up_upload(struct exchange *x)
 {
 	struct problem p;

@@ -39,7 +39,8 @@ void files_fini(struct files *f)
 	}
 }
 
-// NULL: the name is not served. Each file has only one name that is, which bounds the memory.
+// Returns the media type, or NULL if the name is not served. Each file is served under only one name, which bounds the
+// memory.
 static const char *find_type(const char *name)
 {
 	static const char *const types[][2] = {

@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/memory_meter.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/periodic.h"
 #include "manager/clients/api/table/openapi.h"
@@ -19,7 +20,8 @@
 
 enum { TICK_MS = 250, STOPPING_TICK_MS = 10, TICKS_A_RELOAD = 4, SEND_MS = 60000 };
 
-// Requests wait out an election. In a longer outage they fail quickly, which keeps workers free for those that need no leader.
+// Requests wait out an election. In a longer outage they fail quickly, which keeps workers free for the
+// requests that need no leader.
 enum { OUTAGE_AFTER_MS = 5000, OUTAGE_TIMEOUT_MS = 1000 };
 
 static void adjust_timeout(struct gateway *g)
@@ -39,10 +41,10 @@ static void answer_check(struct gateway *g, struct http_request *r, bool is_well
 {
 	struct problem p;
 	problem_set(&p, 503, "the gateway reaches no leader; its log says why");
+	SCOPED(reply_fini)
 	struct reply reply =
 		is_well ? reply_from_text("text/plain; charset=utf-8", strdup("ok\n"), 3) : reply_from_problem(&p);
 	answer_send(g, r, &reply, nullptr);
-	reply_fini(&reply);
 }
 
 static void refuse_path(struct gateway *g, struct http_request *r, struct span path, const char *allow)
@@ -56,7 +58,7 @@ static void refuse_path(struct gateway *g, struct http_request *r, struct span p
 	answer_problem(g, r, &p, allow[0] != '\0' ? ANSWER_FIELD("Allow", allow) : nullptr);
 }
 
-// False: there is no such page, and nothing was answered.
+// Serves a file, a health check or the metrics. Returns false, without answering, if there is no such page.
 static bool serve_page(struct gateway *g, struct http_request *r, struct span path)
 {
 	const struct reply *file = span_equals(path, "/v1/openapi.json") ? &g->description : files_lookup(&g->files, path);
@@ -76,7 +78,7 @@ static bool serve_page(struct gateway *g, struct http_request *r, struct span pa
 	return true;
 }
 
-// Likewise.
+// Serves an operation or a page. Returns false, without answering, if the path names neither.
 static bool serve_path(struct gateway *g, struct http_request *r, struct span path)
 {
 	const struct operation *op = route_lookup(api_areas, r->method, path);
@@ -86,7 +88,7 @@ static bool serve_path(struct gateway *g, struct http_request *r, struct span pa
 	return true;
 }
 
-// The console's relative URLs need the slash.
+// Redirects to the prefix with a final slash, which the console's relative URLs need.
 static void redirect_to_console(struct gateway *g, struct http_request *r, struct span prefix)
 {
 	char location[GATEWAY_PATH_BYTES];
@@ -95,7 +97,7 @@ static void redirect_to_console(struct gateway *g, struct http_request *r, struc
 }
 
 // A proxy may remove the prefix of `url`, or leave it in the path.
-static void dispatch(struct gateway *g, struct http_request *r)
+static void dispatch_request(struct gateway *g, struct http_request *r)
 {
 	char allow[ROUTE_ALLOW_BYTES];
 	const struct span prefix = route_prefix(g->config->url);
@@ -123,7 +125,7 @@ static void on_request(struct http_request *r, void *user)
 	if (g->stop_by_ms != 0)
 		on_refusal(r, 503, "the gateway is stopping", g);
 	else
-		dispatch(g, r);
+		dispatch_request(g, r);
 }
 
 static bool is_short_of_memory(void *user)
@@ -168,7 +170,7 @@ static void on_closed(uv_handle_t *handle)
 	memory_free(handle->data);
 }
 
-static void destroy(struct gateway *g)
+static void gateway_destroy(struct gateway *g)
 {
 	workers_destroy(g->workers); // first, because its jobs refer to the requests
 	http_server_destroy(g->http);
@@ -195,7 +197,7 @@ static void on_tick(uv_timer_t *timer)
 	streams_on_tick(g);
 	if (g->stop_by_ms != 0) {
 		if (g->n_exchanges == 0 || now_ms >= g->stop_by_ms)
-			destroy(g);
+			gateway_destroy(g);
 		return;
 	}
 	periodic_schedule(timer, on_tick, TICK_MS);
@@ -221,8 +223,7 @@ void gateway_stop(struct gateway *g)
 static int load_pages(struct gateway *g, struct error *err)
 {
 	json_t *description;
-	if (openapi_make(&description, err) != 0)
-		return err->code;
+	TRY(openapi_make(&description, err));
 	const struct span prefix = route_prefix(g->config->url);
 	if (prefix.n > 0)
 		json_object_set_new(description, "servers", json_pack("[{s:s%}]", "url", prefix.at, prefix.n));
@@ -249,33 +250,18 @@ static int start_http(struct gateway *g, struct error *err)
 		                               .user = g };
 	if (http_listen_inherit_or_open(&config->listen, &http.listener, err) != 0)
 		return error_prefix(err, "listen: ");
-	if (http_server_create(g->tick.loop, &http, &g->http, err) != 0)
-		return err->code;
+	TRY(http_server_create(g->tick.loop, &http, &g->http, err));
 	const size_t n_further = MAX(config->limits.connections, BUDGET_CONNECTIONS) - BUDGET_CONNECTIONS;
 	g->budget.n_capacity_bytes = BUDGET_SHARED_BYTES + n_further * http_server_connection_bytes(g->http);
 	return 0;
 }
 
-static int start(struct gateway *g, uv_loop_t *loop, struct error *err)
-{
-	const struct upkeep_config upkeep = {
-		.tls_dir = g->link.tls_dir, .managers = g->link.managers, .on_change = on_link_changed, .user = g
-	};
-	g->sampler.history = figure_history_create();
-	if (g->sampler.history == nullptr)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (getentropy(g->callers.secrets, sizeof g->callers.secrets) != 0)
-		return error_set(err, ERR_IO, "the kernel gives no random bytes: %s", strerror(errno));
-	if (leader_watch_start(&g->leader, loop, &g->link, err) != 0 || load_pages(g, err) != 0 ||
-	    start_http(g, err) != 0 || workers_create(loop, g->config->n_workers, &g->link, &g->workers, err) != 0)
-		return err->code;
-	return upkeep_create(loop, &upkeep, &g->upkeep, err);
-}
+SCOPED_PTR_DEFINE(struct gateway *, gateway_destroy)
 
 int gateway_create(uv_loop_t *loop, const struct gateway_config *config, struct gateway **ret_gateway,
                    struct error *err)
 {
-	struct gateway *g = memory_array(1, sizeof *g);
+	SCOPED_PTR(gateway_destroy) struct gateway *g = memory_array(1, sizeof *g);
 	if (g == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	json_set_alloc_funcs(memory_tolerated, memory_free); // so that trees count in their call's allowance
@@ -289,10 +275,19 @@ int gateway_create(uv_loop_t *loop, const struct gateway_config *config, struct 
 	uv_timer_init(loop, &g->tick);
 	g->tick.data = g;
 	periodic_schedule(&g->tick, on_tick, TICK_MS);
-	const int code = start(g, loop, err);
-	if (code == 0)
-		*ret_gateway = g;
-	else
-		destroy(g);
-	return code;
+	g->sampler.history = figure_history_create();
+	if (g->sampler.history == nullptr)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (getentropy(g->callers.secrets, sizeof g->callers.secrets) != 0)
+		return error_set(err, ERR_IO, "the kernel gives no random bytes: %s", strerror(errno));
+	TRY(leader_watch_start(&g->leader, loop, &g->link, err));
+	TRY(load_pages(g, err));
+	TRY(start_http(g, err));
+	TRY(workers_create(loop, config->n_workers, &g->link, &g->workers, err));
+	const struct upkeep_config upkeep = {
+		.tls_dir = g->link.tls_dir, .managers = g->link.managers, .on_change = on_link_changed, .user = g
+	};
+	TRY(upkeep_create(loop, &upkeep, &g->upkeep, err));
+	*ret_gateway = TAKE(g);
+	return 0;
 }

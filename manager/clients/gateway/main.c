@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
 #include "common/io/node/reload.h"
@@ -31,7 +32,7 @@ static void on_signal(uv_signal_t *handle, int number)
 	program_close_signals(&p->signals);
 }
 
-// Visitors must not use up the descriptors that the workers need.
+// Lowers the limit of connections, so that HTTP clients cannot use up the descriptors that the workers need.
 static void limit_to_descriptors(struct gateway_config *config)
 {
 	const rlim_t reserved = (rlim_t)config->n_workers * DESCRIPTORS_A_WORKER + DESCRIPTORS_SPARE;
@@ -48,7 +49,7 @@ static void limit_to_descriptors(struct gateway_config *config)
 	         config->limits.connections);
 }
 
-static int run(struct gateway_config *config, const char *path)
+static int run_gateway(struct gateway_config *config, const char *path)
 {
 	struct program p = {};
 	struct error err = {};
@@ -77,7 +78,7 @@ static int run(struct gateway_config *config, const char *path)
 	return EXIT_SUCCESS;
 }
 
-static int complain(const struct error *err, int status)
+static int print_error(const struct error *err, int status)
 {
 	fprintf(stderr, "%s" NAME ": %s\n", log_priority(LOG_ERROR), err->text);
 	return status;
@@ -96,8 +97,7 @@ static struct identity read_identity(const struct gateway_config *config)
 
 static int read_config(const char *path, struct gateway_config *config, struct error *err)
 {
-	if (gateway_config_read_file(path, config, err) != 0)
-		return err->code;
+	TRY(gateway_config_read_file(path, config, err));
 	const struct identity who = read_identity(config);
 	if (who.role == IDENTITY_GATEWAY)
 		return 0;
@@ -106,14 +106,15 @@ static int read_config(const char *path, struct gateway_config *config, struct e
 	                 config->tls_dir, IDENTITY_TEXT(&who));
 }
 
-// Without the gateway's own certificate the file may be meant for another machine, so that for HTTPS is not required either.
-static int check(const struct gateway_config *config)
+// If the gateway's own certificate is missing, the configuration may be meant for another machine. The certificate for
+// HTTPS is then not required either.
+static int check_certificates(const struct gateway_config *config)
 {
 	const struct identity who = read_identity(config);
 	struct http_tls *tls = nullptr;
 	struct error err = {};
 	if (who.name[0] != '\0' && !config->is_plain && http_tls_create(config->certificate, config->key, &tls, &err) != 0)
-		return complain(&err, EXIT_FAILURE);
+		return print_error(&err, EXIT_FAILURE);
 	http_tls_destroy(tls);
 	return program_check_credentials(NAME, config->tls_dir, who.role, who.name[0] != '\0' ? who.name : "NAME");
 }
@@ -128,9 +129,9 @@ int main(int argc, char **argv)
 	                           nullptr, 0, &o, &status))
 		return status;
 	if (read_config(o.config, &config, &err) != 0)
-		return complain(&err, o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG);
+		return print_error(&err, o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG);
 	if (!o.checks_only)
-		return run(&config, o.config);
-	status = check(&config);
+		return run_gateway(&config, o.config);
+	status = check_certificates(&config);
 	return status == EXIT_SUCCESS && o.reloads ? reload_request(NAME, o.config) : status;
 }

@@ -4,7 +4,10 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/metrics/cluster_metrics.h"
+
+SCOPED_PTR_DEFINE(struct metrics *, metrics_destroy)
 
 struct gateway_gauges {
 	struct gateway_counters counters;
@@ -74,7 +77,7 @@ static void add_own(struct metrics *m, const struct gateway_gauges *g)
 			            (double)c->answers[status]);
 }
 
-static struct reply print(struct metrics *m)
+static struct reply print_metrics(struct metrics *m)
 {
 	char *text = nullptr;
 	size_t n = 0;
@@ -91,17 +94,16 @@ int metrics_page_make(struct api_call *call, const json_t *args, const struct ga
                       struct reply *ret_reply)
 {
 	bool has_no_leader = false;
-	struct metrics *m = metrics_create();
+	SCOPED_PTR(metrics_destroy) struct metrics *m = metrics_create();
 	if (m == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	const struct metrics_scope scope = { .sums_muxes = json_get_flag(args, "sum_muxes") };
-	int code = cluster_metrics_gather(call, scope, m, &has_no_leader);
-	if (has_no_leader) // a manager has accepted the token, and the page says `ananta_up 0`
-		code = 0;
-	if (code == 0 && gauges != nullptr)
+	const int code = cluster_metrics_gather(call, scope, m, &has_no_leader);
+	// Without a leader, a manager has still accepted the token, and the page says `ananta_up 0`.
+	if (code != 0 && !has_no_leader)
+		return code;
+	if (gauges != nullptr)
 		add_own(m, gauges);
-	if (code == 0)
-		*ret_reply = print(m);
-	metrics_destroy(m);
-	return code;
+	*ret_reply = print_metrics(m);
+	return 0;
 }

@@ -1,9 +1,11 @@
 #include "manager/clients/gateway/path_guard.h"
 
+#include "common/base/scope.h"
 #include "manager/clients/api/table/operations.h"
 #include "manager/clients/gateway/request/route.h"
 
-// A name such as "db/vm" or "x/../db" may have led to a path of the VIP "db".
+// Finds another VIP that the caller may have meant. A name such as "db/vm" or "x/../db" may have led to a path of the
+// VIP "db".
 static int find_rival_name(struct api_call *api, const char *method, struct span path, char ret_name[VIP_NAME_BYTES])
 {
 	struct vip_reference first;
@@ -11,24 +13,25 @@ static int find_rival_name(struct api_call *api, const char *method, struct span
 	if (!route_read_vip_name(path, &first))
 		return 0;
 	while (!exists && route_next_vip_name(api_areas, method, path, ret_name))
-		if (vip_find_name(api, ret_name, "", &exists) != 0)
-			return api->err.code;
+		TRY(vip_find_name(api, ret_name, "", &exists));
 	return exists ? 0 : vip_find_alias(api, &first, ret_name);
 }
 
-// Only operators can create such names, but stored VIPs of other roles may have them too.
+// Finds a VIP whose name escapes from its own path (vip_name_escapes) and may have led to this one. Only operators can
+// create such names, but stored VIPs of other roles may have them too.
 static int find_escaping_name(struct api_call *api, const char *method, struct span path, char ret_name[VIP_NAME_BYTES])
 {
-	struct api_call look = { .client = api->client, .managers = api->managers };
+	SCOPED(api_call_clear) struct api_call look = { .client = api->client, .managers = api->managers };
 	const struct ip_addr id = vip_name_alias_id("");
 	const int code = api_query(&look, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0));
-	for (uint32_t i = 0; code == 0 && i < look.state.vips.n; i++) {
+	if (code != 0)
+		return code == ERR_DENIED ? 0 : error_copy(&api->err, &look.err);
+	for (uint32_t i = 0; i < look.state.vips.n; i++) {
 		const char *name = store_vip(&look.state, i)->name;
 		if (vip_name_escapes(name) && route_may_come_from(api_areas, method, path, name))
 			memcpy(ret_name, name, VIP_NAME_BYTES);
 	}
-	api_call_clear(&look);
-	return code == 0 || code == ERR_DENIED ? 0 : error_copy(&api->err, &look.err);
+	return 0;
 }
 
 bool path_guard_check(struct api_call *api, const struct operation *op, struct span path, bool minds_all_paths,

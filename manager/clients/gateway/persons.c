@@ -1,5 +1,6 @@
 #include "manager/clients/gateway/persons.h"
 
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/model/value_text.h"
 #include "common/tls/token_text.h"
@@ -41,13 +42,12 @@ bool persons_identify(struct exchange *x, const struct sender *sender, struct pr
 	return false;
 }
 
-// ---- on a worker's ----
+// ---- on a worker's thread ----
 
 static int check_proxy(struct api_call *api, const struct identity *wanted)
 {
 	struct access_reply reply;
-	if (access_client_get(api->client, nullptr, &reply, &api->err) != 0)
-		return api->err.code;
+	TRY(access_client_get(api->client, nullptr, &reply, &api->err));
 	const struct identity who = reply.tokens->who;
 	access_reply_fini(&reply);
 	if (identity_equal(&who, wanted))
@@ -60,10 +60,9 @@ static int find_token(struct api_call *api, const char *secret)
 {
 	char id[ACCESS_ID_BYTES];
 	struct access_reply reply;
-	const int code = access_client_get(api->client, access_secret_id(secret, id), &reply, &api->err);
-	if (code == 0)
-		access_reply_fini(&reply);
-	return code;
+	TRY(access_client_get(api->client, access_secret_id(secret, id), &reply, &api->err));
+	access_reply_fini(&reply);
+	return 0;
 }
 
 static int create_token(struct api_call *api, const struct sign_on_claim *claim)

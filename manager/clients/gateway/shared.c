@@ -1,9 +1,9 @@
 #include "manager/clients/gateway/shared.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/io/os/scoped.h"
 #include "manager/clients/gateway/answer.h"
 #include "manager/clients/gateway/call.h"
 
@@ -66,12 +66,9 @@ static struct refresh *begin_refresh(struct exchange *x, struct cached_answer *a
 static struct cached_answer *find_answer(const struct exchange *x)
 {
 	const uint64_t *sight = x->caller->sight.words;
-	json_t *parts = json_pack("[I, I, s, O]", (json_int_t)sight[0], (json_int_t)sight[1], x->op->name, x->args);
-	char *key = json_dumps(parts, JSON_COMPACT | JSON_SORT_KEYS);
-	struct cached_answer *a = key != nullptr ? answer_cache_get(cache_of(x), key, gateway_now_ms(x->gateway)) : nullptr;
-	free(key);
-	json_decref(parts);
-	return a;
+	json_auto_t *parts = json_pack("[I, I, s, O]", (json_int_t)sight[0], (json_int_t)sight[1], x->op->name, x->args);
+	SCOPED_PTR(free) char *key = json_dumps(parts, JSON_COMPACT | JSON_SORT_KEYS);
+	return key != nullptr ? answer_cache_get(cache_of(x), key, gateway_now_ms(x->gateway)) : nullptr;
 }
 
 void shared_serve(struct exchange *x, void (*run_alone)(struct exchange *x))

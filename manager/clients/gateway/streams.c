@@ -31,8 +31,8 @@ struct event_poll {
 
 // ---- writing ----
 
-// Takes the data. An ordinary event has the name "".
-static void hold(struct stream *s, const char *name, uint64_t id, json_t *data)
+// Appends an event to those that the stream holds back. Takes ownership of `data`. An ordinary event has the name "".
+static void hold_event(struct stream *s, const char *name, uint64_t id, json_t *data)
 {
 	char head[96];
 	struct reply line = reply_from_json(200, data);
@@ -43,21 +43,22 @@ static void hold(struct stream *s, const char *name, uint64_t id, json_t *data)
 	json_decref(data);
 }
 
-// While the caller's streams hold too much, each takes one event, and the next poll continues behind that.
+// Holds back the events of a page. While the caller's streams hold too many bytes, each stream takes only one event,
+// and the next poll continues after that event.
 static void hold_page(struct stream *s, const json_t *page, uint64_t now_ms)
 {
 	const json_t *items = json_object_get(page, "items");
 	uint64_t last_seq = json_get_number(page, "last_seq");
 	exchange_hold_bytes(s->exchange, HELD_EVENTS, 0);
 	if (json_get_flag(page, "gap"))
-		hold(s, "gap", s->seq < last_seq ? s->seq : last_seq,
-		     json_pack("{s:I}", "lost", (json_int_t)json_get_number(page, "lost")));
+		hold_event(s, "gap", s->seq < last_seq ? s->seq : last_seq,
+		           json_pack("{s:I}", "lost", (json_int_t)json_get_number(page, "lost")));
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		json_t *event = json_array_get(items, i);
 		const uint64_t seq = json_get_number(event, "seq");
 		if (seq <= s->seq || !events_match(event, s->exchange->args))
 			continue;
-		hold(s, "", seq, json_incref(event));
+		hold_event(s, "", seq, json_incref(event));
 		if (s->exchange->account->n_held[HELD_EVENTS] + http_body_size(s->held) > ACCOUNT_EVENTS_BYTES) {
 			last_seq = seq;
 			break;
@@ -66,13 +67,13 @@ static void hold_page(struct stream *s, const json_t *page, uint64_t now_ms)
 	s->seq = last_seq;
 	s->held_ms = now_ms;
 	if (s->beat_ms == 0 || now_ms - s->beat_ms >= STREAM_HEARTBEAT_MS) {
-		hold(s, "heartbeat", last_seq, json_pack("{s:I}", "last_seq", (json_int_t)last_seq));
+		hold_event(s, "heartbeat", last_seq, json_pack("{s:I}", "last_seq", (json_int_t)last_seq));
 		s->beat_ms = now_ms;
 	}
 	exchange_hold_bytes(s->exchange, HELD_EVENTS, http_body_size(s->held));
 }
 
-static void release(struct stream *s)
+static void send_held_events(struct stream *s)
 {
 	if (s->held == nullptr || s->must_end || !caller_key_equal(s->sight, s->exchange->caller->sight))
 		return;
@@ -104,7 +105,7 @@ static void on_first_page(struct call *c)
 		g->counters.streams++;
 		answer_begin_stream(x);
 		hold_page(s, c->result, gateway_now_ms(g));
-		release(s);
+		send_held_events(s);
 	}
 	call_destroy(c);
 }
@@ -167,7 +168,7 @@ static void on_verified(struct call *c)
 	c->caller->is_being_verified = false;
 	for (struct stream *s = LIST_FIRST(&c->gateway->streams); s != nullptr; s = LIST_NEXT(s, link))
 		if (s->exchange->caller == c->caller && c->caller->verified_ms > s->held_ms)
-			release(s);
+			send_held_events(s);
 	call_destroy(c);
 }
 
@@ -175,7 +176,7 @@ static void verify_if_due(struct stream *s)
 {
 	const struct exchange *x = s->exchange;
 	if (x->caller->verified_ms > s->held_ms)
-		release(s);
+		send_held_events(s);
 	const uint64_t due_ms = x->caller->verified_ms + (s->held != nullptr ? VERIFY_HOLDING_MS : VERIFY_IDLE_MS);
 	if (x->caller->is_being_verified || gateway_now_ms(x->gateway) < due_ms)
 		return;
@@ -212,7 +213,7 @@ static void on_polled(struct call *c)
 			continue;
 		hold_page(s, c->result, gateway_now_ms(c->gateway));
 		if (s->exchange->caller == c->caller)
-			release(s);
+			send_held_events(s);
 	}
 	forget_poll(poll);
 	call_destroy(c);

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/scope.h"
 #include "common/model/networks/member_name.h"
 #include "manager/clients/documents/yaml_tree.h"
 #include "manager/clients/gateway/request/route.h"
@@ -15,8 +16,9 @@ const struct argument *arguments_find(const struct operation *op, enum argument_
 	return nullptr;
 }
 
-// A lost argument could turn a dry run into a change.
-static bool put(json_t *args, const char *name, json_t *value, struct problem *p)
+// Takes ownership of `value`. A failure must end the request, because a lost argument could turn a dry run into a
+// change.
+static bool put_argument(json_t *args, const char *name, json_t *value, struct problem *p)
 {
 	return json_object_set_new(args, name, value) == 0 || problem_set(p, 503, "out of memory");
 }
@@ -34,7 +36,7 @@ static json_t *make_value(const struct argument *a, const char *text)
 	return json_string(text);
 }
 
-// NULL: it is not percent-encoded UTF-8.
+// Returns NULL if the text is not percent-encoded UTF-8.
 static json_t *decode_value(const struct argument *a, struct span encoded)
 {
 	char text[HTTP_HEAD_MAX_BYTES];
@@ -54,10 +56,9 @@ static json_t *read_unencoded_member(const struct argument *a, struct span encod
 	if (percent == nullptr || !text_format(text, sizeof text, "%.*s%%25%.*s", n_before, encoded.at,
 	                                       (int)encoded.n - n_before - 1, percent + 1))
 		return nullptr;
-	json_t *value = decode_value(a, span_of(text));
+	json_auto_t *value = decode_value(a, span_of(text));
 	if (json_is_string(value) && member_name_find(json_string_value(value), &part, &name))
-		return value;
-	json_decref(value);
+		return TAKE(value);
 	return nullptr;
 }
 
@@ -70,7 +71,7 @@ static bool put_encoded(const struct argument *a, struct span encoded, json_t *a
 		value = read_unencoded_member(a, encoded);
 	if (value == nullptr)
 		return problem_set_field(p, 400, a->name, "must be percent-encoded UTF-8 without a zero byte");
-	return put(args, a->name, value, p);
+	return put_argument(args, a->name, value, p);
 }
 
 static bool refuse_name(const struct operation *op, const char *name, enum argument_place place, struct problem *p)
@@ -109,8 +110,8 @@ bool arguments_read_path(const struct operation *op, struct span path, json_t *a
 	return true;
 }
 
-// "take_over=" is what a script sends for an unset variable, unlike "take_over" alone. An empty flag counts as true
-// only where that changes nothing.
+// A script with an unset variable sends "take_over=", unlike a deliberate "take_over" alone. So an empty flag counts as
+// true only where it cannot cause a change.
 static bool may_be_empty(const struct operation *op, const struct argument *a)
 {
 	return strcmp(op->method, "GET") == 0 || strcmp(a->name, "dry_run") == 0 || strcmp(a->name, "preview") == 0;
@@ -136,7 +137,7 @@ bool arguments_read_query(const struct operation *op, struct span query, json_t 
 	}
 	const bool is_paged = operation_argument(op, "limit") != nullptr && operation_argument(op, "cursor") != nullptr;
 	return !is_paged || json_object_get(args, "limit") != nullptr ||
-	       put(args, "limit", json_integer(PAGE_ITEMS_DEFAULT), p);
+	       put_argument(args, "limit", json_integer(PAGE_ITEMS_DEFAULT), p);
 }
 
 bool arguments_read_conditions(const struct operation *op, const char *if_match, const char *if_none_match,
@@ -159,7 +160,7 @@ bool arguments_read_conditions(const struct operation *op, const char *if_match,
 		return true;
 	if (if_match != nullptr && !span_parse_number(http_etag_content(first), &version))
 		return problem_set_field(p, 412, "If-Match", "matches no version: send the ETag as it came, like \"7\"");
-	return put(args, a->name, json_integer((json_int_t)version), p);
+	return put_argument(args, a->name, json_integer((json_int_t)version), p);
 }
 
 bool arguments_check_range(const char *content_range, uint64_t n_body_bytes, struct problem *p)
@@ -197,7 +198,7 @@ static bool put_fields(const struct operation *op, json_t *root, json_t *args, s
 			continue;
 		if (a == nullptr || a->place != IN_BODY)
 			return refuse_name(op, name, IN_BODY, p);
-		if (!put(args, name, json_incref(value), p))
+		if (!put_argument(args, name, json_incref(value), p))
 			return false;
 	}
 	return true;
@@ -208,15 +209,12 @@ bool arguments_read_body(const struct operation *op, const struct http_body *bod
 {
 	const struct argument *whole = arguments_find(op, AS_BODY);
 	struct error err = {};
-	json_t *root = nullptr;
+	json_auto_t *root = nullptr;
 	if (http_body_size(body) == 0)
 		return whole == nullptr || !whole->is_required || problem_set(p, 400, "this operation needs a body");
 	const size_t n_mark = strncmp(body->bytes, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; // editors on Windows write one
 	const int code = (is_yaml ? yaml_tree_read : json_text_parse)(body->bytes + n_mark, body->n - n_mark, &root, &err);
 	if (code != 0)
 		return problem_set(p, code == ERR_LIMIT ? 413 : 400, "the body cannot be read: %s", err.text);
-	const bool is_read =
-		whole != nullptr ? put(args, whole->name, json_incref(root), p) : put_fields(op, root, args, p);
-	json_decref(root);
-	return is_read;
+	return whole != nullptr ? put_argument(args, whole->name, json_incref(root), p) : put_fields(op, root, args, p);
 }

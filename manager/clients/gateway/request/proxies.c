@@ -13,7 +13,8 @@ bool proxies_contain(const struct proxies *trusted, const struct ip_addr *addr)
 	return false;
 }
 
-// Removes the last entry from the list. Some proxies add the port, and brackets. False: the entry is no address.
+// Removes the last entry from the list. Some proxies add the port, and brackets. Returns false if the entry is not an
+// address.
 static bool take_last(struct span *list, struct ip_addr *ret_addr)
 {
 	char text[IP_ENDPOINT_TEXT_BYTES];

@@ -78,23 +78,23 @@ struct reply reply_from_problem(const struct problem *p)
 	while (kind < last_kind &&
 	       (kind->status != p->status || (kind->code != ERR_OK && p->err.code != ERR_OK && kind->code != p->err.code)))
 		kind++;
-	json_t *document = json_pack("{s:s+, s:s, s:i, s:o, s:o*}", "type", "urn:ananta:problem:", kind->name, "title",
-	                             kind->title, "status", (int)p->status, "detail", make_text(p->err.text), "field",
-	                             p->err.field[0] != '\0' ? make_text(p->err.field) : nullptr);
+	json_auto_t *document = json_pack("{s:s+, s:s, s:i, s:o, s:o*}", "type", "urn:ananta:problem:", kind->name, "title",
+	                                  kind->title, "status", (int)p->status, "detail", make_text(p->err.text), "field",
+	                                  p->err.field[0] != '\0' ? make_text(p->err.field) : nullptr);
 	struct reply r = reply_from_json(p->status, document);
-	json_decref(document);
 	r.type = r.body != nullptr ? "application/problem+json" : nullptr;
 	return r;
 }
 
-static int append(const char *bytes, size_t n, void *body)
+static int append_to_body(const char *bytes, size_t n, void *body)
 {
 	return http_body_append(body, bytes, n) ? 0 : -1;
 }
 
 static bool append_json(struct http_body **body, const json_t *value)
 {
-	return json_dump_callback(value, append, body, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15)) == 0;
+	const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15);
+	return json_dump_callback(value, append_to_body, body, flags) == 0;
 }
 
 bool reply_print_item(struct http_body **list, const json_t *item)

@@ -2,7 +2,7 @@
 
 #include <stdcountof.h>
 
-static bool fits(const char *pattern, struct span path)
+static bool matches_pattern(const char *pattern, struct span path)
 {
 	size_t i = 0;
 	for (; *pattern != '\0' && i < path.n; pattern++) {
@@ -23,7 +23,7 @@ const struct operation *route_lookup(const struct api_area *const *areas, const 
 	method = strcmp(method, "HEAD") == 0 ? "GET" : method;
 	for (; *areas != nullptr; areas++)
 		for (const struct operation *op = (*areas)->operations; op->name != nullptr; op++)
-			if (fits(op->path, path) && strcmp(op->method, method) == 0 &&
+			if (matches_pattern(op->path, path) && strcmp(op->method, method) == 0 &&
 			    (best == nullptr || strcmp(op->path, best->path) < 0)) // letters sort before '{'
 				best = op;
 	return best;
@@ -115,7 +115,7 @@ bool route_next_vip_name(const struct api_area *const *areas, const char *method
 }
 
 // Merges slashes and resolves dot segments. The result is no longer than the path.
-static void normalise(struct span path, char *buf)
+static void normalise_path(struct span path, char *buf)
 {
 	size_t n = 0;
 	while (path.n > 0) {
@@ -137,7 +137,7 @@ bool route_may_come_from(const struct api_area *const *areas, const char *method
 	char sent[ARG_TEXT_MAX];
 	char arrived[ARG_TEXT_MAX];
 	text_format(sent, sizeof sent, "/v1/vips/%s", name);
-	normalise(span_of(sent), arrived);
+	normalise_path(span_of(sent), arrived);
 	const size_t n_arrived = strlen(arrived);
 	for (size_t n = 0; n <= path.n && n <= n_arrived; n++) {
 		if ((n == 0 && n_arrived > 0) || memcmp(arrived + n_arrived - n, path.at, n) != 0)

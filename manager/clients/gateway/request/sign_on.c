@@ -53,7 +53,8 @@ static void read_name(struct json_reader *r, const char *field, const char *othe
 		json_reader_fail(r, field, "must be a name like \"%s\"", otherwise);
 }
 
-// Only one character separates, so that no other one can split a group's name. authentik always sends a bar.
+// Only one character is the separator, so that no other character can split a group's name. authentik always sends a
+// bar.
 static void read_separator(struct json_reader *r, struct sign_on_config *config)
 {
 	char *separator = config->groups_separator;
@@ -86,7 +87,7 @@ void sign_on_config_read(struct json_reader *outer, struct sign_on_config *confi
 
 // ---- requests ----
 
-// NULL: the field has another scheme, or is malformed.
+// Returns NULL if the field has another scheme, or is malformed.
 static const char *find_basic_password(const char *authorization, char buf[BASIC_BYTES])
 {
 	struct span rest = span_of(authorization);
@@ -111,7 +112,8 @@ bool sign_on_find_proxy_secret(const char *token_header, const char *authorizati
 	return true;
 }
 
-// Such as "alice-ff8d9819". The hash keeps people apart from each other, and from the holders of certificates.
+// Makes a name such as "alice-ff8d9819". The hash keeps people apart from each other, and from the holders of
+// certificates.
 static void format_name(const char *person, char ret_name[NAME_BYTES])
 {
 	char hash[FINGERPRINT_BYTES];
@@ -145,9 +147,10 @@ static const struct sign_on_rule *find_rule(const struct sign_on_config *config,
 	return nullptr;
 }
 
-static bool refuse(struct problem *p, unsigned status, const char *format, ...) __attribute__((format(printf, 3, 4)));
+static bool refuse_sign_on(struct problem *p, unsigned status, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
 
-static bool refuse(struct problem *p, unsigned status, const char *format, ...)
+static bool refuse_sign_on(struct problem *p, unsigned status, const char *format, ...)
 {
 	char text[ERROR_TEXT_BYTES];
 	va_list args;
@@ -162,17 +165,17 @@ bool sign_on_read_claim(struct sign_on_claim *claim, const char *user, const cha
 {
 	const struct sign_on_config *config = claim->config;
 	if (claim->proxy_secret[0] == '\0')
-		return refuse(p, 401, "the proxy's token is mistyped or cut");
+		return refuse_sign_on(p, 401, "the proxy's token is mistyped or cut");
 	// A second line of the field, which a caller may have sent, shows as a comma.
 	if (user == nullptr || !http_is_list_item(user, ',') || !person_encode(user, claim->person))
-		return refuse(p, 401,
-		              "the proxy must name one user in %s, with at most %d characters of ASCII or %d bytes of UTF-8",
-		              config->user_header, ACCESS_PERSON_BYTES - 1, PERSON_NAME_MAX_BYTES);
+		return refuse_sign_on(
+			p, 401, "the proxy must name one user in %s, with at most %d characters of ASCII or %d bytes of UTF-8",
+			config->user_header, ACCESS_PERSON_BYTES - 1, PERSON_NAME_MAX_BYTES);
 	claim->rule = find_rule(config, groups);
 	if (claim->rule == nullptr)
-		return refuse(p, 403, "%s is in no group that has a role here; the proxy reports %s%.200s",
-		              PERSON_TEXT(claim->person), groups != nullptr ? "the groups " : "no ",
-		              groups != nullptr ? groups : config->groups_header);
+		return refuse_sign_on(p, 403, "%s is in no group that has a role here; the proxy reports %s%.200s",
+		                      PERSON_TEXT(claim->person), groups != nullptr ? "the groups " : "no ",
+		                      groups != nullptr ? groups : config->groups_header);
 	format_name(claim->person, claim->name);
 	derive_secret(claim, now_s);
 	return true;

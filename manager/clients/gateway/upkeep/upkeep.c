@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/rpc/manager_link.h"
 #include "common/io/rpc/manager_list.h"
@@ -18,7 +19,7 @@ struct upkeep {
 	struct upkeep_config config;
 	struct credentials *credentials;
 	uv_timer_t timer;
-	struct manager_link *link; // NULL: the next round makes one, and a request
+	struct manager_link *link; // if NULL, the next round makes a link and a signing request
 	uint32_t link_generation; // of the credentials
 	bool is_link_outdated;
 	struct pki_pair request;
@@ -56,7 +57,7 @@ static void end_round(uv_timer_t *timer)
 }
 
 // The timer ends the round, because a link cannot be destroyed in its own callback.
-static void conclude(struct upkeep *u, const struct error *outcome)
+static void conclude_round(struct upkeep *u, const struct error *outcome)
 {
 	if (outcome->code != 0 && outcome->code != u->failure.code)
 		log_warn("certificate-not-renewed", "text=\"%s\"", outcome->text);
@@ -105,7 +106,7 @@ static void on_reply(struct message *reply, const struct error *failure, void *u
 		error_set(&err, ERR_MALFORMED, "the leader's answer is of another kind");
 	else
 		take_reply(u, &reply->join_reply, &err);
-	conclude(u, &err);
+	conclude_round(u, &err);
 }
 
 static int provide_link(struct upkeep *u, struct error *err)
@@ -123,8 +124,7 @@ static int provide_link(struct upkeep *u, struct error *err)
 		                                        .n_managers = u->config.managers.n,
 		                                        .managers_dir = u->config.tls_dir,
 		                                        .credentials = u->credentials };
-	if (pki_make_request(&u->request, err) != 0)
-		return err->code;
+	TRY(pki_make_request(&u->request, err));
 	return manager_link_create(u->timer.loop, &config, &u->link, err);
 }
 
@@ -140,11 +140,12 @@ static void begin_round(uv_timer_t *timer)
 			return;
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 	}
-	conclude(u, &err);
+	conclude_round(u, &err);
 }
 
-// The configuration's managers may be gone, and the first callers should not wait for them.
-static void begin(uv_timer_t *timer)
+// Reports the saved managers at once. Those in the configuration may be gone, and the first callers should not wait for
+// them.
+static void begin_first_round(uv_timer_t *timer)
 {
 	struct upkeep *u = timer->data;
 	struct upkeep_managers saved = {};
@@ -157,20 +158,17 @@ static void begin(uv_timer_t *timer)
 
 int upkeep_create(uv_loop_t *loop, const struct upkeep_config *config, struct upkeep **ret_upkeep, struct error *err)
 {
-	struct upkeep *u = memory_array(1, sizeof *u);
+	SCOPED_MEMORY struct upkeep *u = memory_array(1, sizeof *u);
 	if (u == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (credentials_load(config->tls_dir, &u->credentials, err) != 0) {
-		memory_free(u);
-		return err->code;
-	}
+	TRY(credentials_load(config->tls_dir, &u->credentials, err));
 	credentials_follow_ca_renewal(u->credentials);
 	u->config = *config;
 	manager_list_load(&u->list, config->tls_dir);
 	uv_timer_init(loop, &u->timer);
 	u->timer.data = u;
-	uv_timer_start(&u->timer, begin, 0, 0);
-	*ret_upkeep = u;
+	uv_timer_start(&u->timer, begin_first_round, 0, 0);
+	*ret_upkeep = TAKE(u);
 	return 0;
 }
 

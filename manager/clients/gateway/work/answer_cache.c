@@ -4,10 +4,11 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 enum { COST_FACTOR = 40, DEMAND_FACTOR = 200 };
 
-static int compare(const void *a, const void *b)
+static int compare_keys(const void *a, const void *b)
 {
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
@@ -23,24 +24,22 @@ void answer_cache_init(struct answer_cache *c, size_t limit_bytes)
 	TAILQ_INIT(&c->by_use);
 }
 
-static struct cached_answer *insert(struct answer_cache *c, const char *key)
+static struct cached_answer *insert_answer(struct answer_cache *c, const char *key)
 {
-	struct cached_answer *a = memory_array(1, sizeof *a + strlen(key) + 1);
+	SCOPED_MEMORY struct cached_answer *a = memory_array(1, sizeof *a + strlen(key) + 1);
 	if (a == nullptr)
 		return nullptr;
 	a->key = memcpy(a + 1, key, strlen(key) + 1);
-	if (tsearch(a, &c->tree, compare) == nullptr) {
-		memory_free(a);
+	if (tsearch(a, &c->tree, compare_keys) == nullptr)
 		return nullptr;
-	}
 	c->n_bytes += size_of(a);
-	return a;
+	return TAKE(a);
 }
 
 struct cached_answer *answer_cache_get(struct answer_cache *c, const char *key, uint64_t now_ms)
 {
-	struct cached_answer **found = tfind(&key, &c->tree, compare);
-	struct cached_answer *a = found != nullptr ? *found : insert(c, key);
+	struct cached_answer **found = tfind(&key, &c->tree, compare_keys);
+	struct cached_answer *a = found != nullptr ? *found : insert_answer(c, key);
 	if (a == nullptr)
 		return nullptr;
 	if (found != nullptr)
@@ -73,7 +72,7 @@ void answer_cache_trim(struct answer_cache *c, uint64_t now_ms)
 			continue;
 		c->n_bytes -= size_of(a);
 		TAILQ_REMOVE(&c->by_use, a, link);
-		(void)tdelete(a, &c->tree, compare);
+		(void)tdelete(a, &c->tree, compare_keys);
 		reply_fini(&a->reply);
 		memory_free(a);
 	}

@@ -1,7 +1,10 @@
 #include "manager/clients/gateway/work/leader_watch.h"
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
+
+SCOPED_PTR_DEFINE(struct credentials *, credentials_unref)
 
 enum { EVERY_MS = 1000, ANSWER_MS = 3000 };
 
@@ -10,7 +13,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	static const struct error no_leader = { .code = ERR_UNAVAILABLE, .text = "the managers have no leader" };
 	struct leader_watch *w = user;
 	const bool has_leader = err == nullptr && reply->type == MESSAGE_CLUSTER_REPLY && reply->cluster.leader_id != 0;
-	const bool is_worth_storing = has_leader != w->has_leader || w->why.code == 0;
+	const bool has_changed = has_leader != w->has_leader || w->why.code == 0;
 	w->is_asking = false;
 	if (w->link == nullptr)
 		return;
@@ -18,7 +21,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	w->why = err != nullptr ? *err : no_leader;
 	if (has_leader)
 		w->seen_ms = uv_now(w->loop);
-	if (!is_worth_storing)
+	if (!has_changed)
 		return;
 	if (has_leader)
 		log_info("leader-found", "leader=%llu", (unsigned long long)reply->cluster.leader_id);
@@ -41,16 +44,15 @@ void leader_watch_on_tick(struct leader_watch *w)
 int leader_watch_start(struct leader_watch *w, uv_loop_t *loop, const struct workers_link *to, struct error *err)
 {
 	const char *managers[REPLICAS_MAX];
-	struct manager_link *link = nullptr;
-	struct manager_link_config config = { .managers = managers, .n_managers = to->managers.n };
-	for (uint32_t i = 0; i < config.n_managers; i++)
+	for (uint32_t i = 0; i < to->managers.n; i++)
 		managers[i] = to->managers.items[i];
-	int code = credentials_load(to->tls_dir, &config.credentials, err);
-	if (code == 0)
-		code = manager_link_create(loop, &config, &link, err);
-	credentials_unref(config.credentials);
-	if (code != 0)
-		return code;
+	SCOPED_PTR(credentials_unref) struct credentials *credentials = nullptr;
+	TRY(credentials_load(to->tls_dir, &credentials, err));
+	const struct manager_link_config config = { .managers = managers,
+		                                        .n_managers = to->managers.n,
+		                                        .credentials = credentials };
+	struct manager_link *link = nullptr;
+	TRY(manager_link_create(loop, &config, &link, err));
 	leader_watch_stop(w);
 	w->loop = loop;
 	w->link = link;

@@ -5,7 +5,7 @@
 
 enum { DENIED_STEPS = 60 }; // the pause after a refusal, since the leader logs each one
 
-static void sample(struct job *job, struct client *client)
+static void sample_figures(struct job *job, struct client *client)
 {
 	struct sampler *s = (struct sampler *)job;
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
@@ -29,6 +29,6 @@ void sampler_on_tick(struct sampler *s, struct workers *workers)
 	s->is_running = true;
 	s->lane.class = LANE_OF_OPERATOR;
 	s->next_step = step + 1;
-	s->job = (struct job){ .ticket.lane = &s->lane, .kind = s, .run = sample, .on_done = on_sampled };
+	s->job = (struct job){ .ticket.lane = &s->lane, .kind = s, .run = sample_figures, .on_done = on_sampled };
 	workers_submit(workers, &s->job);
 }

@@ -3,6 +3,7 @@
 #include <malloc.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/tls/credentials.h"
 
@@ -15,14 +16,14 @@ struct worker {
 	pthread_t thread;
 	pthread_cond_t wake;
 	enum worker_state state; // under the lock
-	// The thread's while it is busy, and otherwise the loop's:
+	// The worker's thread owns these while it is busy, and otherwise the loop does:
 	struct job *job;
 	struct error err;
 	struct workers_link link;
 	bool has_new_link;
-	// The loop's:
+	// The loop owns this:
 	uint32_t generation; // of `link`
-	// The thread's:
+	// The worker's thread owns these:
 	struct credentials *credentials;
 	struct client *client;
 };
@@ -46,7 +47,7 @@ struct workers {
 
 // ---- on a worker's thread ----
 
-static void disconnect(struct worker *w)
+static void disconnect_worker(struct worker *w)
 {
 	client_destroy(w->client);
 	credentials_unref(w->credentials);
@@ -57,11 +58,10 @@ static void disconnect(struct worker *w)
 static int connect_anew(struct worker *w)
 {
 	struct client_config config = { .n_managers = w->link.managers.n, .timeout_ms = w->link.timeout_ms };
-	disconnect(w);
+	disconnect_worker(w);
 	for (uint32_t i = 0; i < config.n_managers; i++)
 		config.managers[i] = w->link.managers.items[i];
-	if (credentials_load(w->link.tls_dir, &w->credentials, &w->err) != 0)
-		return w->err.code;
+	TRY(credentials_load(w->link.tls_dir, &w->credentials, &w->err));
 	config.credentials = w->credentials;
 	return client_create(&config, &w->client, &w->err);
 }
@@ -110,7 +110,7 @@ static enum worker_state await_order(struct worker *w)
 	return state;
 }
 
-static void *work(void *user)
+static void *run_worker(void *user)
 {
 	struct worker *w = user;
 	for (enum worker_state state = await_order(w); state != WORKER_LEAVING; state = await_order(w)) {
@@ -122,13 +122,13 @@ static void *work(void *user)
 			client_keep_alive(w->client);
 		}
 	}
-	disconnect(w);
+	disconnect_worker(w);
 	return nullptr;
 }
 
-// ---- on the loop's ----
+// ---- on the loop's thread ----
 
-// Kinds beyond the table share its last place.
+// If the table is full, all further kinds share its last entry.
 static struct job_kind *find_kind(struct workers *w, const void *key)
 {
 	struct job_kind *kind = w->kinds;
@@ -139,7 +139,7 @@ static struct job_kind *find_kind(struct workers *w, const void *key)
 }
 
 // The first free worker takes the job, so a quiet gateway has few connections.
-static void dispatch(struct workers *all)
+static void dispatch_jobs(struct workers *all)
 {
 	for (struct worker *w = all->items; !all->is_stopping && w < all->items + all->n; w++) {
 		if (w->job != nullptr)
@@ -157,7 +157,7 @@ static void dispatch(struct workers *all)
 	}
 }
 
-static void collect(struct workers *all, struct worker *w)
+static void collect_job(struct workers *all, struct worker *w)
 {
 	struct job *job = w->job;
 	if (job == nullptr)
@@ -184,8 +184,8 @@ static void on_done(uv_async_t *async)
 {
 	struct workers *w = async->data;
 	for (uint32_t i = 0; i < w->n; i++)
-		collect(w, &w->items[i]);
-	dispatch(w);
+		collect_job(w, &w->items[i]);
+	dispatch_jobs(w);
 }
 
 void workers_submit(struct workers *w, struct job *job)
@@ -197,14 +197,14 @@ void workers_submit(struct workers *w, struct job *job)
 	pthread_mutex_lock(&w->lock);
 	scheduler_add(&w->scheduler, &job->ticket);
 	pthread_mutex_unlock(&w->lock);
-	dispatch(w);
+	dispatch_jobs(w);
 }
 
 void workers_expire(struct workers *w, uint64_t time_ms)
 {
 	static const struct error busy = { .code = ERR_UNAVAILABLE,
 		                               .text = "the gateway had no free worker in time, and has changed nothing" };
-	dispatch(w);
+	dispatch_jobs(w);
 	for (;;) {
 		pthread_mutex_lock(&w->lock);
 		struct job *job = (struct job *)scheduler_remove_older(&w->scheduler, time_ms);
@@ -242,7 +242,7 @@ int workers_create(uv_loop_t *loop, uint32_t n, const struct workers_link *link,
 		struct worker *w = &all->items[all->n];
 		w->all = all;
 		pthread_cond_init(&w->wake, nullptr);
-		const int code = pthread_create(&w->thread, nullptr, work, w);
+		const int code = pthread_create(&w->thread, nullptr, run_worker, w);
 		if (code != 0) {
 			workers_destroy(all);
 			return error_set(err, ERR_IO, "workers: a thread cannot start: %s", strerror(code));
@@ -263,7 +263,7 @@ void workers_destroy(struct workers *all)
 		return;
 	all->is_stopping = true;
 	for (struct worker *w = all->items; w < all->items + all->n; w++) {
-		collect(all, w);
+		collect_job(all, w);
 		set_state(w, WORKER_LEAVING);
 		pthread_join(w->thread, nullptr);
 		pthread_cond_destroy(&w->wake);
