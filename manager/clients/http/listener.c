@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "common/base/text.h"
+#include "common/io/os/scoped.h"
 #include "common/model/typed_port.h"
 #include "common/model/value_text.h"
 
@@ -32,16 +33,14 @@ static int open_at(const struct ip_addr *addr, uint16_t port)
 		uv_ip4_addr(IP_ADDR_TEXT(addr), port, (struct sockaddr_in *)&where);
 	else
 		uv_ip6_addr(IP_ADDR_TEXT(addr), port, (struct sockaddr_in6 *)&where);
-	const int fd = socket(where.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	SCOPED_FD int fd = socket(where.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int));
 	(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
-	if (bind(fd, (struct sockaddr *)&where, sizeof where) == 0 && listen(fd, SOMAXCONN) == 0)
-		return fd;
-	const int code = -errno;
-	close(fd);
-	return code;
+	if (bind(fd, (struct sockaddr *)&where, sizeof where) != 0 || listen(fd, SOMAXCONN) != 0)
+		return -errno;
+	return fd_take(&fd);
 }
 
 int http_listen_open(const struct http_listen *at, int *ret_fd, struct error *err)

@@ -1,6 +1,7 @@
 #include "manager/clients/http/page_server.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "manager/clients/http/server.h"
 #include "manager/clients/http/syntax.h"
@@ -110,7 +111,7 @@ void page_server_destroy(struct page_server *s)
 int page_server_create(uv_loop_t *loop, const struct page_server_config *config, struct page_server **ret_server,
                        struct error *err)
 {
-	struct page_server *s = memory_array(1, sizeof *s);
+	SCOPED_MEMORY struct page_server *s = memory_array(1, sizeof *s);
 	if (s == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	s->config = *config;
@@ -120,12 +121,8 @@ int page_server_create(uv_loop_t *loop, const struct page_server_config *config,
 		                               .send_ms = SEND_MS,
 		                               .handler = { .on_request = on_request, .on_refusal = on_refusal },
 		                               .user = s };
-	int code = http_listen_open(&config->listen, &http.listener, err);
-	if (code == 0)
-		code = http_server_create(loop, &http, &s->http, err);
-	if (code == 0)
-		*ret_server = s;
-	else
-		memory_free(s);
-	return code;
+	TRY(http_listen_open(&config->listen, &http.listener, err));
+	TRY(http_server_create(loop, &http, &s->http, err));
+	*ret_server = TAKE(s);
+	return 0;
 }

@@ -62,7 +62,7 @@ const char *http_status_text(unsigned status)
 	return MHD_get_reason_phrase_for(status);
 }
 
-static void suspend(struct http_connection *c)
+static void suspend_connection(struct http_connection *c)
 {
 	if (!c->is_suspended) // the library may deliver the rest of its buffer first
 		MHD_suspend_connection(c->library);
@@ -113,7 +113,7 @@ static enum MHD_Result count_field(void *user, enum MHD_ValueKind kind, const ch
 	return MHD_YES;
 }
 
-// Refuses what a proxy in front might read differently (RFC 9112, section 11.2).
+// Refuses a head that a proxy in front might read differently (RFC 9112, section 11.2).
 static void read_head(struct http_connection *c, const char *method)
 {
 	struct http_request *r = &c->request;
@@ -138,7 +138,7 @@ static enum MHD_Result carry_out(struct http_connection *c)
 	if (c->stage == HTTP_CLOSING)
 		return MHD_NO;
 	if (c->stage == HTTP_DECIDING)
-		suspend(c);
+		suspend_connection(c);
 	else
 		c->is_past_head = true;
 	if (c->response == nullptr)
@@ -150,7 +150,8 @@ static enum MHD_Result carry_out(struct http_connection *c)
 	return result;
 }
 
-// The library calls this after the head, for each piece of the body, and at the end. It repeats a call that ended in a suspension.
+// The library calls this after the head, for each piece of the body, and at the end. It repeats a call that ended in a
+// suspension.
 enum MHD_Result http_on_progress(void *user, struct MHD_Connection *library, const char *path, const char *method,
                                  const char *version, const char *bytes, size_t *n, void **context)
 {
@@ -160,7 +161,8 @@ enum MHD_Result http_on_progress(void *user, struct MHD_Connection *library, con
 	const struct http_server_config *config = &c->server->config;
 	if (c->request.method == nullptr)
 		read_head(c, method);
-	// An answer before the end of the request closes the connection, so a request without a body waits for the last call.
+	// An answer before the end of the request closes the connection, so a request without a body waits for the last
+	// call.
 	if (c->stage == HTTP_HEAD && (c->request.has_body || c->is_past_head)) {
 		http_connection_enter(c, HTTP_DECIDING);
 		config->handler.on_request(&c->request, config->user);
@@ -217,8 +219,9 @@ void http_answer_add(struct http_answer *a, const char *name, const char *value)
 		a->fields[a->n_fields++] = (struct http_field){ name, value };
 }
 
-// The library cannot answer in the middle of a head or body. Such an answer is short and the last one, so it goes straight to the socket.
-static void interrupt(struct http_connection *c, const struct http_answer *a)
+// The library cannot answer in the middle of a head or body. Such an answer is short and is the connection's last, so
+// it goes straight to the socket.
+static void send_early_answer(struct http_connection *c, const struct http_answer *a)
 {
 	const struct http_tls *tls = c->library != nullptr ? c->server->config.tls : nullptr;
 	char *text = nullptr;
@@ -241,8 +244,8 @@ static void interrupt(struct http_connection *c, const struct http_answer *a)
 	free(text);
 }
 
-static void queue(struct http_connection *c, const struct http_answer *a, struct MHD_Response *response,
-                  enum http_stage stage)
+static void queue_response(struct http_connection *c, const struct http_answer *a, struct MHD_Response *response,
+                           enum http_stage stage)
 {
 	bool is_whole = response != nullptr;
 	for (uint32_t i = 0; is_whole && i < a->n_fields; i++)
@@ -261,10 +264,10 @@ void http_respond(struct http_request *r, const struct http_answer *a)
 	if (c->stage == HTTP_DECIDING) {
 		c->body = http_body_ref(a->body);
 		char *bytes = a->body != nullptr ? a->body->bytes : nullptr;
-		queue(c, a, MHD_create_response_from_buffer(http_body_size(a->body), bytes, MHD_RESPMEM_PERSISTENT),
-		      HTTP_SENDING);
+		queue_response(c, a, MHD_create_response_from_buffer(http_body_size(a->body), bytes, MHD_RESPMEM_PERSISTENT),
+		               HTTP_SENDING);
 	} else if (c->stage != HTTP_CLOSING) {
-		interrupt(c, a);
+		send_early_answer(c, a);
 		http_connection_enter(c, HTTP_CLOSING);
 	}
 }
@@ -280,7 +283,7 @@ static ssize_t on_stream_room(void *user, uint64_t position, char *to, size_t ro
 		return MHD_CONTENT_READER_END_OF_STREAM;
 	if (c->body == nullptr) {
 		c->deadline_ms = 0;
-		suspend(c);
+		suspend_connection(c);
 		return 0;
 	}
 	const size_t left = c->body->n - c->n_streamed;
@@ -295,8 +298,9 @@ static ssize_t on_stream_room(void *user, uint64_t position, char *to, size_t ro
 void http_stream_begin(struct http_request *r, const struct http_answer *head)
 {
 	struct http_connection *c = (struct http_connection *)r;
-	queue(c, head, MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, STREAM_BLOCK_BYTES, on_stream_room, c, nullptr),
-	      HTTP_STREAMING);
+	queue_response(c, head,
+	               MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, STREAM_BLOCK_BYTES, on_stream_room, c, nullptr),
+	               HTTP_STREAMING);
 }
 
 static void wake_stream(struct http_connection *c)

@@ -70,7 +70,8 @@ static void on_leftovers(uv_poll_t *poll, int status, int events)
 		http_connection_drop(c);
 }
 
-// The library misses an end that comes together with data, or during a suspension. The peer may still want its answer.
+// The library misses the end of the peer's stream if that comes together with data, or during a suspension. The peer
+// may still want its answer.
 static void on_peer_ended(uv_poll_t *poll, int status, int events)
 {
 	struct http_connection *c = poll->data;
@@ -159,7 +160,8 @@ static void on_first_byte(uv_poll_t *poll, int status, int events)
 		                               : "this is not an HTTP/1 request; TLS is not spoken here");
 }
 
-// Without `is_full`, it spares the first untrusted connections, whose peers may be about to prove themselves.
+// Chooses a connection to close. Without `is_full`, the first untrusted connections are spared, because their peers may
+// be about to authenticate.
 static struct http_connection *find_victim(const struct http_server *s, bool is_full)
 {
 	struct http_connection *untrusted = nullptr;
@@ -181,7 +183,7 @@ static struct http_connection *find_victim(const struct http_server *s, bool is_
 	return is_full ? untrusted : nullptr;
 }
 
-static bool displace(struct http_server *s, bool is_full)
+static bool displace_connection(struct http_server *s, bool is_full)
 {
 	struct http_connection *victim = find_victim(s, is_full);
 	s->counters.n_displaced += victim != nullptr || is_full;
@@ -194,16 +196,16 @@ static bool make_room(struct http_server *s)
 {
 	const struct http_handler *handler = &s->config.handler;
 	if (s->counters.n_connections >= s->config.n_connections_max)
-		return displace(s, true);
+		return displace_connection(s, true);
 	if (handler->is_short_of_memory != nullptr && handler->is_short_of_memory(s->config.user))
-		(void)displace(s, false);
+		(void)displace_connection(s, false);
 	return true;
 }
 
 bool http_server_close_spare(struct http_server *s)
 {
 	const uint32_t n_before = s->counters.n_connections;
-	while (displace(s, false))
+	while (displace_connection(s, false))
 		continue;
 	return s->counters.n_connections < n_before;
 }
@@ -295,7 +297,7 @@ static void on_server_closed(uv_handle_t *handle)
 		memory_free(s);
 }
 
-static int watch(struct http_server *s, uv_poll_t *poll, int fd, uv_poll_cb on_readable)
+static int watch_fd(struct http_server *s, uv_poll_t *poll, int fd, uv_poll_cb on_readable)
 {
 	TRY(uv_poll_init(s->sweep.loop, poll, fd));
 	poll->data = s;
@@ -318,8 +320,8 @@ int http_server_create(uv_loop_t *loop, const struct http_server_config *config,
 	s->again.data = s->sweep.data = s;
 	s->n_handles = 2;
 	s->daemon = start_library(s, config->tls);
-	if (s->daemon == nullptr || watch(s, &s->listener, config->listener, on_acceptable) != 0 ||
-	    watch(s, &s->events, MHD_get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, on_events) != 0) {
+	if (s->daemon == nullptr || watch_fd(s, &s->listener, config->listener, on_acceptable) != 0 ||
+	    watch_fd(s, &s->events, MHD_get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, on_events) != 0) {
 		error_set(err, ERR_IO, "the HTTP server cannot start: %s", strerror(errno));
 		http_server_destroy(s);
 		return ERR_IO;

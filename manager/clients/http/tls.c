@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/input_file.h"
 #include "manager/clients/http/connection.h"
 
@@ -61,10 +62,9 @@ static int read_pem(const char *path, gnutls_datum_t *ret_pem, struct error *err
 {
 	char *text;
 	size_t n;
-	const int code = input_file_read_text(path, PEM_MAX_BYTES, &text, &n, err);
-	if (code == 0)
-		*ret_pem = (gnutls_datum_t){ (unsigned char *)text, (unsigned)n };
-	return code;
+	TRY(input_file_read_text(path, PEM_MAX_BYTES, &text, &n, err));
+	*ret_pem = (gnutls_datum_t){ (unsigned char *)text, (unsigned)n };
+	return 0;
 }
 
 static bool is_same(gnutls_datum_t a, gnutls_datum_t b)
@@ -96,25 +96,24 @@ static int check_pair(const struct certified *c, const struct pem_pair *pem, str
 int http_tls_reload(struct http_tls *tls, bool *ret_is_new, struct error *err)
 {
 	struct certified *c = (struct certified *)tls;
-	struct pem_pair fresh = {};
-	int code = read_pem(c->chain_path, &fresh.chain, err);
-	if (code == 0)
-		code = read_pem(c->key_path, &fresh.key, err);
-	const bool differs = code == 0 && !(is_same(c->pem.chain, fresh.chain) && is_same(c->pem.key, fresh.key));
-	if (differs)
-		code = check_pair(c, &fresh, err);
-	*ret_is_new = differs && code == 0;
-	pem_pair_fini(*ret_is_new ? &c->pem : &fresh);
-	if (*ret_is_new)
-		c->pem = fresh;
-	return code;
+	SCOPED(pem_pair_fini) struct pem_pair fresh = {};
+	*ret_is_new = false;
+	TRY(read_pem(c->chain_path, &fresh.chain, err));
+	TRY(read_pem(c->key_path, &fresh.key, err));
+	if (is_same(c->pem.chain, fresh.chain) && is_same(c->pem.key, fresh.key))
+		return 0;
+	TRY(check_pair(c, &fresh, err));
+	pem_pair_fini(&c->pem);
+	c->pem = TAKE(fresh);
+	*ret_is_new = true;
+	return 0;
 }
 
 int http_tls_create(const char *certificate, const char *key, struct http_tls **ret_tls, struct error *err)
 {
 	bool is_new;
 	CHECK(current == nullptr);
-	struct certified *c = memory_array(1, sizeof *c);
+	SCOPED_MEMORY struct certified *c = memory_array(1, sizeof *c);
 	if (c == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	c->tls.options[0] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, on_certificate_wanted };
@@ -122,13 +121,9 @@ int http_tls_create(const char *certificate, const char *key, struct http_tls **
 	c->tls.send = send_last;
 	c->chain_path = certificate;
 	c->key_path = key;
-	const int code = http_tls_reload(&c->tls, &is_new, err);
-	if (code != 0) {
-		memory_free(c);
-		return code;
-	}
-	current = c;
+	TRY(http_tls_reload(&c->tls, &is_new, err));
 	*ret_tls = &c->tls;
+	current = TAKE(c);
 	return 0;
 }
 
