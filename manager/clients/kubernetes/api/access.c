@@ -10,7 +10,7 @@
 
 #define SPACE " \t\r\n"
 
-static void trim(char *text)
+static void trim_space(char *text)
 {
 	const char *start = text + strspn(text, SPACE);
 	size_t n = strlen(start);
@@ -22,7 +22,7 @@ static void trim(char *text)
 
 int kube_credential_tidy(enum kube_credential_kind kind, char *text, struct error *err)
 {
-	trim(text);
+	trim_space(text);
 	if (kind != KUBE_TOKEN)
 		return strstr(text, "-----END ") != nullptr ? 0 : error_set(err, ERR_INVALID, "is not in PEM format");
 	for (const char *c = text; *c != '\0'; c++)
@@ -34,17 +34,14 @@ int kube_credential_tidy(enum kube_credential_kind kind, char *text, struct erro
 static int refresh_credential(struct kube_credential *c, enum kube_credential_kind kind, bool *changed,
                               struct error *err)
 {
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	TRY(input_file_read_text(c->path, KUBE_FILE_BYTES_MAX, &text, &n, err));
-	if (kube_credential_tidy(kind, text, err) != 0) {
-		memory_free(text);
-		(void)error_prefix(err, "%s: ", c->path);
-		return ERR_INVALID;
-	}
+	if (kube_credential_tidy(kind, text, err) != 0)
+		return error_prefix(err, "%s: ", c->path);
 	*changed |= c->text == nullptr || strcmp(c->text, text) != 0;
 	memory_free(c->text);
-	c->text = text;
+	c->text = TAKE(text);
 	return 0;
 }
 
@@ -60,7 +57,7 @@ int kube_access_refresh(struct kube_access *access, bool *ret_changed, struct er
 	return result;
 }
 
-static char *join(const char *first, const char *second)
+static char *concatenate(const char *first, const char *second)
 {
 	const size_t size = strlen(first) + strlen(second) + 1;
 	char *text = memory_array(size, 1);
@@ -82,18 +79,16 @@ int kube_access_of_pod(const char *host, const char *port, const char *dir, stru
 	if (!text_parse_u64(port, 1, UINT16_MAX, &number))
 		return error_set(err, ERR_INVALID, "KUBERNETES_SERVICE_PORT: must be 1 to 65535, got \"%s\"", port);
 	text_format(text, sizeof text, strchr(host, ':') != nullptr && host[0] != '[' ? "[%s]:%s" : "%s:%s", host, port);
-	struct kube_access access = { .server = join("https://", text) };
-	access.credentials[KUBE_AUTHORITY].path = join(dir, "/ca.crt");
-	access.credentials[KUBE_TOKEN].path = join(dir, "/token");
+	SCOPED(kube_access_fini) struct kube_access access = { .server = concatenate("https://", text) };
+	access.credentials[KUBE_AUTHORITY].path = concatenate(dir, "/ca.crt");
+	access.credentials[KUBE_TOKEN].path = concatenate(dir, "/token");
 	if (access.server == nullptr || access.credentials[KUBE_AUTHORITY].path == nullptr ||
-	    access.credentials[KUBE_TOKEN].path == nullptr) {
-		kube_access_fini(&access);
+	    access.credentials[KUBE_TOKEN].path == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	}
 	text_format(text, sizeof text, "%s/namespace", dir);
 	if (input_file_read_text(text, KUBE_FILE_BYTES_MAX, &access.namespace, &n, nullptr) == 0)
-		trim(access.namespace);
-	*ret_access = access;
+		trim_space(access.namespace);
+	*ret_access = TAKE(access);
 	return 0;
 }
 

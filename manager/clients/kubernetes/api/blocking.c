@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/program.h"
 
@@ -18,8 +19,7 @@ int kube_blocking_init(struct kube_blocking *api, struct error *err)
 {
 	struct kube_access access;
 	(void)signal(SIGPIPE, SIG_IGN);
-	if (kube_access_load(nullptr, nullptr, &access, err) != 0)
-		return err->code;
+	TRY(kube_access_load(nullptr, nullptr, &access, err));
 	text_copy(api->namespace, sizeof api->namespace, access.namespace != nullptr ? access.namespace : "");
 	program_init_loop(&api->loop);
 	return kube_client_create(&api->loop, &access, &api->client, err);
@@ -53,11 +53,10 @@ int kube_blocking_request(struct kube_blocking *api, const char *method, json_t 
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	while (!outcome.has_ended)
 		uv_run(&api->loop, UV_RUN_ONCE);
-	if (outcome.err.code == 0 && ret_reply != nullptr)
-		*ret_reply = outcome.body;
-	else
-		json_decref(outcome.body);
+	json_auto_t *reply = outcome.body;
 	if (outcome.err.code != 0)
-		*err = outcome.err;
-	return outcome.err.code;
+		return error_copy(err, &outcome.err);
+	if (ret_reply != nullptr)
+		*ret_reply = TAKE(reply);
+	return 0;
 }

@@ -54,7 +54,7 @@ static uint64_t pause_ms(const struct kube_client *c, const struct kube_call *ca
 	return call->request.is_urgent || c->paused_until_ms <= now_ms ? 0 : c->paused_until_ms - now_ms;
 }
 
-static void schedule(struct kube_client *c)
+static void schedule_next_call(struct kube_client *c)
 {
 	const struct kube_call *next = TAILQ_FIRST(&c->waiting);
 	if (has_room(c, next))
@@ -74,7 +74,7 @@ static void refresh_credentials(struct kube_client *c)
 	}
 }
 
-static void start(struct kube_client *c, struct kube_call *call)
+static void start_call(struct kube_client *c, struct kube_call *call)
 {
 	const uint64_t now_ms = uv_now(c->timer.loop);
 	if (now_ms >= c->refresh_due_ms)
@@ -94,7 +94,7 @@ static void start(struct kube_client *c, struct kube_call *call)
 	}
 }
 
-static void learn(struct kube_client *c, const struct kube_call *call, const struct kube_reply *reply)
+static void note_reply(struct kube_client *c, const struct kube_call *call, const struct kube_reply *reply)
 {
 	const uint64_t now_ms = uv_now(c->timer.loop);
 	c->counters.unanswered += reply->status == 0;
@@ -111,14 +111,14 @@ static void learn(struct kube_client *c, const struct kube_call *call, const str
 		c->paused_until_ms = now_ms + wait_ms;
 }
 
-static void finish(struct kube_client *c, struct kube_call *call)
+static void finish_call(struct kube_client *c, struct kube_call *call)
 {
 	const struct kube_request request = call->request;
 	struct kube_reply reply;
 	kube_transfer_conclude(&call->transfer, call->result, request.on_bytes != nullptr, &reply);
 	if (reply.error.code != ERR_OK)
 		(void)error_prefix(&reply.error, "%s %.*s: ", request.method, (int)strcspn(request.path, "?"), request.path);
-	learn(c, call, &reply);
+	note_reply(c, call, &reply);
 	kube_call_cancel(call);
 	if (request.on_reply != nullptr)
 		request.on_reply(&reply, request.user);
@@ -131,7 +131,7 @@ static bool has_bytes(const struct kube_call *call)
 	       kube_transfer_is_accepted(&call->transfer);
 }
 
-static void stream(struct kube_call *call)
+static void deliver_bytes(struct kube_call *call)
 {
 	struct kube_transfer *t = &call->transfer;
 	call->is_streaming = true;
@@ -165,9 +165,9 @@ static void on_progress(void *user)
 	// A callback may cancel any call, so each search starts over.
 	for (struct kube_call *call; (call = find_ready_call(c)) != nullptr;) {
 		if (has_bytes(call))
-			stream(call);
+			deliver_bytes(call);
 		else
-			finish(c, call);
+			finish_call(c, call);
 	}
 }
 
@@ -175,12 +175,12 @@ static void on_timer(uv_timer_t *timer)
 {
 	struct kube_client *c = timer->data;
 	while (has_room(c, TAILQ_FIRST(&c->waiting)) && pause_ms(c, TAILQ_FIRST(&c->waiting)) == 0)
-		start(c, TAILQ_FIRST(&c->waiting));
-	schedule(c);
+		start_call(c, TAILQ_FIRST(&c->waiting));
+	schedule_next_call(c);
 	on_progress(c);
 }
 
-static const char *store(char **at, const char *text)
+static const char *store_text(char **at, const char *text)
 {
 	const char *stored = *at;
 	*at = mempcpy(*at, text, strlen(text) + 1);
@@ -204,14 +204,14 @@ struct kube_call *kube_client_send(struct kube_client *client, const struct kube
 	call->body = n_body > 0 ? call->texts : nullptr;
 	call->request = *request;
 	call->request.body = nullptr;
-	call->request.method = store(&at, method);
-	call->request.content_type = store(&at, type);
-	call->request.path = store(&at, request->path);
+	call->request.method = store_text(&at, method);
+	call->request.content_type = store_text(&at, type);
+	call->request.path = store_text(&at, request->path);
 	if (request->is_urgent)
 		TAILQ_INSERT_HEAD(&client->waiting, call, link);
 	else
 		TAILQ_INSERT_TAIL(&client->waiting, call, link);
-	schedule(client);
+	schedule_next_call(client);
 	return call;
 }
 
@@ -225,7 +225,7 @@ void kube_call_cancel(struct kube_call *call)
 	c->n_ordinary -= call->is_running && !call->request.is_urgent;
 	if (call->transfer.easy != nullptr)
 		curl_multi_remove_handle(curl_loop_multi(c->curl), call->transfer.easy);
-	schedule(c);
+	schedule_next_call(c);
 	kube_transfer_fini(&call->transfer);
 	memory_free(call);
 }

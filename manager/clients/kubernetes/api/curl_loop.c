@@ -24,7 +24,7 @@ static void free_handle(uv_handle_t *handle)
 	memory_free(handle);
 }
 
-static void work(struct curl_loop *c, curl_socket_t fd, int events)
+static void drive_transfers(struct curl_loop *c, curl_socket_t fd, int events)
 {
 	int n_running;
 	(void)curl_multi_socket_action(c->multi, fd, events, &n_running);
@@ -37,16 +37,16 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 	const int ready = status < 0 ? UV_READABLE | UV_WRITABLE : events;
 	if (status < 0) // libuv has stopped polling, but libcurl may have more to read
 		(void)uv_poll_start(poll, UV_READABLE, on_poll);
-	work(poll->data, ((struct watched_socket *)poll)->fd,
-	     (ready & UV_READABLE ? CURL_CSELECT_IN : 0) | (ready & UV_WRITABLE ? CURL_CSELECT_OUT : 0));
+	drive_transfers(poll->data, ((struct watched_socket *)poll)->fd,
+	                (ready & UV_READABLE ? CURL_CSELECT_IN : 0) | (ready & UV_WRITABLE ? CURL_CSELECT_OUT : 0));
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-	work(timer->data, CURL_SOCKET_TIMEOUT, 0);
+	drive_transfers(timer->data, CURL_SOCKET_TIMEOUT, 0);
 }
 
-static void unwatch(struct watched_socket **link)
+static void unwatch_socket(struct watched_socket **link)
 {
 	struct watched_socket *s = *link;
 	*link = s->next;
@@ -62,7 +62,7 @@ static int set_socket(CURL *easy, curl_socket_t fd, int what, void *user, void *
 		link = &(*link)->next;
 	if (what == CURL_POLL_REMOVE) {
 		if (*link != nullptr)
-			unwatch(link);
+			unwatch_socket(link);
 		return 0;
 	}
 	if (*link == nullptr) {
@@ -117,7 +117,7 @@ void curl_loop_destroy(struct curl_loop *c)
 	curl_multi_cleanup(c->multi);
 	curl_global_cleanup();
 	while (c->sockets != nullptr)
-		unwatch(&c->sockets);
+		unwatch_socket(&c->sockets);
 	uv_close((uv_handle_t *)&c->timer, free_handle);
 }
 

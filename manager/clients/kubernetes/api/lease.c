@@ -42,7 +42,7 @@ static struct mono_time read_clock(void)
 	return mono_from_us(clock_us(CLOCK_BOOTTIME));
 }
 
-static void report(struct kube_lease *l, struct mono_time now)
+static void report_leadership(struct kube_lease *l, struct mono_time now)
 {
 	if (l->was_leader == kube_election_is_leader(&l->election, now))
 		return;
@@ -54,7 +54,7 @@ static void report(struct kube_lease *l, struct mono_time now)
 	l->on_change(l->was_leader, l->user);
 }
 
-static void schedule(struct kube_lease *l)
+static void schedule_next_move(struct kube_lease *l)
 {
 	const struct mono_time never = mono_from_us(UINT64_MAX);
 	struct mono_time at = l->election.is_resigning ? l->gives_up_at : l->was_leader ? l->election.leads_until : never;
@@ -63,7 +63,7 @@ static void schedule(struct kube_lease *l)
 	uv_timer_start(&l->timer, on_timer, mono_elapsed_us(read_clock(), at) / 1000 + 1, 0);
 }
 
-static void fail(struct kube_lease *l, const struct error *err, uint32_t retry_after_ms, struct mono_time now)
+static void note_failure(struct kube_lease *l, const struct error *err, uint32_t retry_after_ms, struct mono_time now)
 {
 	kube_election_on_failure(&l->election, retry_after_ms, now, kube_client_random(l->client));
 	if (err->code == ERR_CONFLICT) // another process was quicker
@@ -77,7 +77,7 @@ static void fail(struct kube_lease *l, const struct error *err, uint32_t retry_a
 }
 
 // `object` is NULL if the Lease does not exist.
-static void take(struct kube_lease *l, json_t *object, struct mono_time now)
+static void take_lease_object(struct kube_lease *l, json_t *object, struct mono_time now)
 {
 	const json_t *spec = json_object_get(object, "spec");
 	const char *holder = kube_answer_text(spec, "holderIdentity");
@@ -89,8 +89,9 @@ static void take(struct kube_lease *l, json_t *object, struct mono_time now)
 		record.holder = strcmp(holder, l->identity.text) == 0 ? KUBE_HOLDER_SELF : KUBE_HOLDER_OTHER;
 	text_copy(record.version, sizeof record.version, kube_answer_metadata(object, "resourceVersion"));
 	if (object != nullptr && (record.version[0] == '\0' || strcmp(kube_answer_text(object, "kind"), "Lease") != 0)) {
-		fail(l, &(struct error){ .code = ERR_MALFORMED, .text = "the answer is not a Lease with a resourceVersion" }, 0,
-		     now);
+		note_failure(
+			l, &(struct error){ .code = ERR_MALFORMED, .text = "the answer is not a Lease with a resourceVersion" }, 0,
+			now);
 		return;
 	}
 	if (record.holder == KUBE_HOLDER_OTHER && strcmp(holder, kube_lease_holder(l)) != 0)
@@ -108,18 +109,19 @@ static void on_reply(const struct kube_reply *reply, void *user)
 	struct kube_lease *l = user;
 	const struct mono_time now = read_clock();
 	l->call = nullptr;
-	report(l, now); // the owner must learn of a gap, even if this answer ends it
+	report_leadership(l, now); // the owner must learn of a gap, even if this answer ends it
 	if (reply->error.code == ERR_OK)
-		take(l, reply->body, now);
+		take_lease_object(l, reply->body, now);
 	else if (reply->status == 404 && l->election.move == KUBE_MOVE_READ)
-		take(l, nullptr, now);
+		take_lease_object(l, nullptr, now);
 	else
-		fail(l, &reply->error, reply->retry_after_ms, now);
-	report(l, now);
-	schedule(l);
+		note_failure(l, &reply->error, reply->retry_after_ms, now);
+	report_leadership(l, now);
+	schedule_next_move(l);
 }
 
-// The times are for people. But each write must differ from the last, or the server keeps the version.
+// Returns the fields that the move sets. Only people read the times, but each write must differ from the previous one,
+// or the server keeps the resourceVersion.
 static json_t *changed_fields(const struct kube_lease *l, enum kube_move move)
 {
 	char stamp[UTC_TEXT_BYTES];
@@ -145,25 +147,24 @@ static struct kube_call *send_move(struct kube_lease *l, enum kube_move move)
 		                            .user = l };
 	if (move == KUBE_MOVE_READ)
 		return kube_client_send(l->client, &request);
-	json_t *fields = changed_fields(l, move);
-	json_t *body = l->object != nullptr ? json_deep_copy(l->object)
-	                                    : json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "coordination.k8s.io/v1",
-	                                                "kind", "Lease", "metadata", "name", strrchr(l->path, '/') + 1);
+	json_auto_t *fields = changed_fields(l, move);
+	json_auto_t *body = l->object != nullptr
+	                        ? json_deep_copy(l->object)
+	                        : json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "coordination.k8s.io/v1", "kind", "Lease",
+	                                    "metadata", "name", strrchr(l->path, '/') + 1);
 	request.method = l->object != nullptr ? "PUT" : "POST";
 	request.path = l->object != nullptr ? l->path : l->collection;
 	request.body = body;
-	struct kube_call *call =
-		json_object_update_recursive(body, fields) == 0 ? kube_client_send(l->client, &request) : nullptr;
-	json_decref(body);
-	json_decref(fields);
-	return call;
+	if (json_object_update_recursive(body, fields) != 0)
+		return nullptr;
+	return kube_client_send(l->client, &request);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
 	struct kube_lease *l = timer->data;
 	const struct mono_time now = read_clock();
-	report(l, now);
+	report_leadership(l, now);
 	if (l->election.is_resigning && (!l->election.may_hold || !mono_is_before(now, l->gives_up_at))) {
 		kube_call_cancel(l->call);
 		l->call = nullptr;
@@ -174,9 +175,9 @@ static void on_timer(uv_timer_t *timer)
 	if (l->call == nullptr && !mono_is_before(now, l->election.due)) {
 		l->call = send_move(l, kube_election_move(&l->election, now));
 		if (l->call == nullptr)
-			fail(l, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" }, 0, now);
+			note_failure(l, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" }, 0, now);
 	}
-	schedule(l);
+	schedule_next_move(l);
 }
 
 int kube_lease_create(struct kube_client *client, const struct kube_lease_config *config, struct kube_lease **ret_lease,
@@ -193,7 +194,7 @@ int kube_lease_create(struct kube_client *client, const struct kube_lease_config
 	kube_process_name_init(&l->identity, config->identity, l->path);
 	uv_timer_init(kube_client_loop(client), &l->timer);
 	l->timer.data = l;
-	schedule(l);
+	schedule_next_move(l);
 	*ret_lease = l;
 	return 0;
 }
@@ -216,7 +217,7 @@ void kube_lease_destroy(struct kube_lease *lease)
 void kube_lease_yield(struct kube_lease *lease)
 {
 	kube_election_yield(&lease->election, read_clock());
-	schedule(lease);
+	schedule_next_move(lease);
 }
 
 void kube_lease_release(struct kube_lease *lease, void (*on_released)(void *user))

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
@@ -17,7 +18,7 @@ struct attempt {
 	json_t *page; // without its items
 	size_t n_items;
 	bool is_accepted;
-	enum kube_failure failure; // what it means if the request fails now
+	enum kube_failure failure; // the kind of failure, should the request fail now
 	uint32_t retry_after_ms;
 };
 
@@ -33,7 +34,7 @@ struct kube_mirror {
 	struct kube_mirror_counters counters;
 };
 
-static void ask(uv_timer_t *timer);
+static void send_request(uv_timer_t *timer);
 
 static struct mono_time read_clock(void)
 {
@@ -41,7 +42,7 @@ static struct mono_time read_clock(void)
 }
 
 // Reports the follower's decision to the owner.
-static void report(struct kube_mirror *m)
+static void report_progress(struct kube_mirror *m)
 {
 	if (m->is_listing && m->follower.n_pages == 0) {
 		const bool is_complete = m->follower.step == KUBE_STEP_WATCH;
@@ -68,14 +69,14 @@ static void end_attempt(struct attempt *a)
 	*a = (struct attempt){};
 }
 
-static void proceed(struct kube_mirror *m, uint32_t wait_ms)
+static void schedule_request(struct kube_mirror *m, uint32_t wait_ms)
 {
 	end_attempt(&m->attempt);
-	uv_timer_start(&m->timer, ask, wait_ms, 0);
-	report(m);
+	uv_timer_start(&m->timer, send_request, wait_ms, 0);
+	report_progress(m);
 }
 
-static void fail(struct kube_mirror *m, const struct error *err)
+static void fail_attempt(struct kube_mirror *m, const struct error *err)
 {
 	const struct attempt *a = &m->attempt;
 	const bool is_list = m->follower.step == KUBE_STEP_LIST;
@@ -86,7 +87,7 @@ static void fail(struct kube_mirror *m, const struct error *err)
 	m->trouble = *err;
 	log_event(a->failure == KUBE_FAILURE_GONE ? LOG_INFO : LOG_WARN, is_list ? "api-list-failed" : "api-watch-failed",
 	          "kind=%s retry_ms=%u text=\"%s\"", m->config.kind, wait_ms, err->text);
-	proceed(m, wait_ms);
+	schedule_request(m, wait_ms);
 }
 
 static int check_taken(int code, const json_t *object, struct error *err)
@@ -105,11 +106,14 @@ static int take_list_part(struct kube_mirror *m, json_t *object, bool is_item, s
 		return kube_answer_check_page(object, m->config.kind, m->attempt.n_items, err);
 	}
 	m->attempt.n_items++;
-	const int code = kube_answer_check_item(object, err);
-	return code != 0 || !m->is_listing ? code : check_taken(m->config.on_item(object, m->config.user), object, err);
+	TRY(kube_answer_check_item(object, err));
+	if (!m->is_listing)
+		return 0;
+	return check_taken(m->config.on_item(object, m->config.user), object, err);
 }
 
-// Except for throttling, an error within a watch may lie in the events themselves, and only a list gets past it.
+// Handles an error event of a watch. Unless it reports throttling, its cause may lie in the events themselves, and then
+// only a new list gets past it.
 static int take_error(struct attempt *a, const json_t *status, struct error *err)
 {
 	const json_int_t code = json_integer_value(json_object_get(status, "code"));
@@ -125,37 +129,33 @@ static int take_event(struct kube_mirror *m, const json_t *event, struct error *
 {
 	enum kube_watch_type type;
 	json_t *object = json_object_get(event, "object");
-	int code = kube_answer_check_event(event, m->config.kind, &type, err);
-	if (code != 0)
-		return code;
+	TRY(kube_answer_check_event(event, m->config.kind, &type, err));
 	if (type == KUBE_WATCH_ERROR)
 		return take_error(&m->attempt, object, err);
-	code = kube_follower_on_event(&m->follower, kube_answer_metadata(object, "resourceVersion"), err);
-	if (code == 0 && type != KUBE_WATCH_BOOKMARK) {
+	TRY(kube_follower_on_event(&m->follower, kube_answer_metadata(object, "resourceVersion"), err));
+	if (type != KUBE_WATCH_BOOKMARK) {
 		m->counters.events++;
-		code = check_taken(m->config.on_event(object, type == KUBE_WATCH_DELETED, m->config.user), object, err);
+		TRY(check_taken(m->config.on_event(object, type == KUBE_WATCH_DELETED, m->config.user), object, err));
 	}
-	if (code == 0)
-		report(m);
-	return code;
+	report_progress(m);
+	return 0;
 }
 
-static int take(struct kube_mirror *m, const struct kube_split *split, struct error *err)
+static int take_object(struct kube_mirror *m, const struct kube_split *split, struct error *err)
 {
-	json_t *object = kube_answer_parse(split->object, err);
+	json_auto_t *object = kube_answer_parse(split->object, err);
 	if (object == nullptr)
 		return ERR_MALFORMED;
-	const int code = m->follower.step == KUBE_STEP_WATCH ? take_event(m, object, err)
-	                                                     : take_list_part(m, object, split->is_item, err);
-	json_decref(object);
-	return code;
+	if (m->follower.step == KUBE_STEP_WATCH)
+		return take_event(m, object, err);
+	return take_list_part(m, object, split->is_item, err);
 }
 
 static void on_healthy(uv_timer_t *timer)
 {
 	struct kube_mirror *m = timer->data;
 	kube_follower_on_watch_healthy(&m->follower);
-	report(m);
+	report_progress(m);
 }
 
 static void on_accepted(struct kube_mirror *m)
@@ -178,11 +178,9 @@ static int on_bytes(const char *bytes, size_t n, void *user, struct error *err)
 	m->attempt.failure = KUBE_FAILURE_UNUSABLE;
 	struct kube_split split;
 	for (size_t at = 0; at < n; at += split.n_read) {
-		int code = kube_splitter_read(&m->attempt.splitter, bytes + at, n - at, &split, err);
-		if (code == 0 && split.object != nullptr)
-			code = take(m, &split, err);
-		if (code != 0)
-			return code;
+		TRY(kube_splitter_read(&m->attempt.splitter, bytes + at, n - at, &split, err));
+		if (split.object != nullptr)
+			TRY(take_object(m, &split, err));
 	}
 	m->attempt.failure = KUBE_FAILURE_BROKEN;
 	return 0;
@@ -210,12 +208,12 @@ static void on_reply(const struct kube_reply *reply, void *user)
 		m->attempt.retry_after_ms = reply->retry_after_ms;
 	}
 	if (err.code == ERR_OK && take_end(m, &err) == 0)
-		proceed(m, 0);
+		schedule_request(m, 0);
 	else
-		fail(m, &err);
+		fail_attempt(m, &err);
 }
 
-static void ask(uv_timer_t *timer)
+static void send_request(uv_timer_t *timer)
 {
 	struct kube_mirror *m = timer->data;
 	struct kube_query query;
@@ -236,7 +234,7 @@ static void ask(uv_timer_t *timer)
 	m->attempt.failure = KUBE_FAILURE_BROKEN;
 	m->attempt.call = kube_client_send(m->client, &request);
 	if (m->attempt.call == nullptr)
-		fail(m, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
+		fail_attempt(m, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
 }
 
 struct kube_mirror *kube_mirror_create(struct kube_client *client, const struct kube_mirror_config *config)
@@ -248,7 +246,7 @@ struct kube_mirror *kube_mirror_create(struct kube_client *client, const struct 
 	m->follower.page_items = config->page_items != 0 ? config->page_items : DEFAULT_PAGE_ITEMS;
 	m->follower.watch_s = config->watch_s != 0 ? config->watch_s : DEFAULT_WATCH_S;
 	uv_timer_init(kube_client_loop(client), &m->timer);
-	uv_timer_start(&m->timer, ask, 0, 0);
+	uv_timer_start(&m->timer, send_request, 0, 0);
 	return m;
 }
 
@@ -268,7 +266,7 @@ void kube_mirror_destroy(struct kube_mirror *mirror)
 void kube_mirror_restart(struct kube_mirror *mirror)
 {
 	kube_follower_restart(&mirror->follower);
-	proceed(mirror, 0);
+	schedule_request(mirror, 0);
 }
 
 bool kube_mirror_is_current(const struct kube_mirror *mirror)

@@ -6,9 +6,13 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
 #include "manager/clients/kubernetes/api/answer.h"
+
+SCOPED_PTR_DEFINE(char *, curl_free)
+SCOPED_PTR_DEFINE(CURLU *, curl_url_cleanup)
 
 enum {
 	CONNECT_TIMEOUT_MS = 10000,
@@ -51,21 +55,19 @@ static bool is_loopback(const char *host)
 	       (strncmp(host, "127.", 4) == 0 && ip_addr_parse(host, &addr, nullptr) == 0);
 }
 
-// libcurl verifies the host of the URL. So that becomes the certificate's name, and the connection goes to the real host.
+// libcurl verifies the certificate against the host of the URL. So the URL gets the certificate's name, while the
+// connection still goes to the real host.
 static bool rename_host(struct kube_transfer *t, CURLU *url, const char *host, const char *name)
 {
 	char text[256];
-	char *port = nullptr;
-	const bool is_set = text_format(text, sizeof text, strchr(name, ':') != nullptr ? "[%s]" : "%s", name) &&
-	                    curl_url_get(url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK &&
-	                    curl_url_set(url, CURLUPART_HOST, text, 0) == CURLUE_OK &&
-	                    append_line(&t->connect_to, "::%s:%s", host, port) &&
-	                    append_line(&t->headers, "Host: %s:%s", host, port);
-	curl_free(port);
-	return is_set;
+	SCOPED_PTR(curl_free) char *port = nullptr;
+	return text_format(text, sizeof text, strchr(name, ':') != nullptr ? "[%s]" : "%s", name) &&
+	       curl_url_get(url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+	       curl_url_set(url, CURLUPART_HOST, text, 0) == CURLUE_OK &&
+	       append_line(&t->connect_to, "::%s:%s", host, port) && append_line(&t->headers, "Host: %s:%s", host, port);
 }
 
-// The token never leaves the machine in the clear.
+// Sets the URL, the proxy and the token. The token never leaves the machine in the clear.
 static bool set_target(struct kube_transfer *t, const struct kube_access *access, const char *path)
 {
 	char *text;
@@ -73,26 +75,27 @@ static bool set_target(struct kube_transfer *t, const struct kube_access *access
 		return false;
 	const char *token = access->credentials[KUBE_TOKEN].text;
 	const bool has_tls = strncmp(text, "https:", 6) == 0;
-	CURLU *url = curl_url();
-	char *host = nullptr;
-	char *target = nullptr;
-	bool is_set = curl_url_set(url, CURLUPART_URL, text, 0) == CURLUE_OK &&
-	              curl_url_get(url, CURLUPART_HOST, &host, 0) == CURLUE_OK;
-	const bool is_local = is_set && access->proxy == nullptr && is_loopback(host);
-	if (is_set && token != nullptr && (has_tls || is_local))
-		is_set = append_line(&t->headers, "Authorization: Bearer %s", token);
-	if (is_set && has_tls && access->server_name != nullptr)
-		is_set = rename_host(t, url, host, access->server_name);
-	if (is_set && (is_local || access->proxy != nullptr)) // otherwise the environment decides
-		is_set = curl_easy_setopt(t->easy, CURLOPT_PROXY, is_local ? "" : access->proxy) == CURLE_OK &&
-		         curl_easy_setopt(t->easy, CURLOPT_NOPROXY, "") == CURLE_OK;
-	is_set = is_set && curl_url_get(url, CURLUPART_URL, &target, 0) == CURLUE_OK &&
-	         curl_easy_setopt(t->easy, CURLOPT_URL, target) == CURLE_OK;
-	curl_free(target);
-	curl_free(host);
-	curl_url_cleanup(url);
+	SCOPED_PTR(curl_url_cleanup) CURLU *url = curl_url();
+	const CURLUcode parsed = curl_url_set(url, CURLUPART_URL, text, 0);
 	free(text);
-	return is_set;
+	SCOPED_PTR(curl_free) char *host = nullptr;
+	if (parsed != CURLUE_OK || curl_url_get(url, CURLUPART_HOST, &host, 0) != CURLUE_OK)
+		return false;
+	const bool is_local = access->proxy == nullptr && is_loopback(host);
+	if (token != nullptr && (has_tls || is_local) && !append_line(&t->headers, "Authorization: Bearer %s", token))
+		return false;
+	if (has_tls && access->server_name != nullptr && !rename_host(t, url, host, access->server_name))
+		return false;
+	if (is_local || access->proxy != nullptr) { // otherwise the environment decides
+		if (curl_easy_setopt(t->easy, CURLOPT_PROXY, is_local ? "" : access->proxy) != CURLE_OK)
+			return false;
+		if (curl_easy_setopt(t->easy, CURLOPT_NOPROXY, "") != CURLE_OK)
+			return false;
+	}
+	SCOPED_PTR(curl_free) char *target = nullptr;
+	if (curl_url_get(url, CURLUPART_URL, &target, 0) != CURLUE_OK)
+		return false;
+	return curl_easy_setopt(t->easy, CURLOPT_URL, target) == CURLE_OK;
 }
 
 static bool set_pem(CURL *easy, CURLoption option, const struct kube_credential *c)
