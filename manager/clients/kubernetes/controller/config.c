@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/scope.h"
 #include "common/io/node/node_config.h"
 #include "common/model/limits.h"
 #include "manager/clients/kubernetes/decode/defaults.h"
@@ -32,7 +33,7 @@ static void read_name(struct json_reader *r, const char *field, char *buf)
 		json_reader_fail(r, field, "must be 1 to 63 characters from A-Z a-z 0-9 . _ -, got \"%s\"", buf);
 }
 
-// RFC 1123. These names become parts of URLs.
+// Reads a DNS label as in RFC 1123. These names become parts of URLs.
 static void read_dns_label(struct json_reader *r, const char *field, char *buf)
 {
 	if (!read_text(r, field, buf, NAME_BYTES))
@@ -101,7 +102,7 @@ static void read_classes(struct json_reader *r, struct kube_config *c)
 		json_reader_fail(r, "class", LABEL_WORD_RULE ", or be several such with commas, got \"%s\"", c->class);
 }
 
-// It becomes a part of a URL.
+// The selector becomes a part of a URL, so only harmless characters are allowed.
 static void read_node_selector(struct json_reader *r, struct kube_config *c)
 {
 	if (!read_text(r, "node_selector", c->node_selector, sizeof c->node_selector))
@@ -137,6 +138,7 @@ void kube_config_fini(struct kube_config *c)
 int kube_config_read(json_t *root, struct kube_config *ret_config, struct error *err)
 {
 	struct json_reader r;
+	SCOPED(kube_config_fini)
 	struct kube_config c = { .tls_dir = CREDENTIALS_DIR,
 		                     .namespace = KUBE_SECRET_NAMESPACE,
 		                     .lease = "ananta-kubernetes",
@@ -154,12 +156,9 @@ int kube_config_read(json_t *root, struct kube_config *ret_config, struct error 
 	read_mapping(&r, &c);
 	c.resync_s = read_number(&r, "resync_s", 1, 86400, 60);
 	json_reader_bool_or(&r, "rebuilt", &c.is_rebuilt);
-	const int code = json_reader_finish(&r);
-	if (code == 0)
-		*ret_config = c;
-	else
-		kube_config_fini(&c);
-	return code;
+	TRY(json_reader_finish(&r));
+	*ret_config = TAKE(c);
+	return 0;
 }
 
 static int read_secret(struct kube_config *c, struct error *err)
@@ -175,17 +174,13 @@ static int read_secret(struct kube_config *c, struct error *err)
 
 int kube_config_read_file(const char *path, struct kube_config *ret_config, struct error *err)
 {
-	json_t *root;
-	struct kube_config c = {};
-	int code = json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err);
-	if (code != 0)
-		return code;
-	code = kube_config_read(root, &c, err);
-	json_decref(root);
-	if (code != 0 || (c.join_dir[0] != '\0' && read_secret(&c, err) != 0)) {
-		kube_config_fini(&c);
+	json_auto_t *root = nullptr;
+	SCOPED(kube_config_fini) struct kube_config c = {};
+	TRY(json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err));
+	if (kube_config_read(root, &c, err) != 0)
 		return error_prefix(err, "%s: ", path);
-	}
-	*ret_config = c;
+	if (c.join_dir[0] != '\0' && read_secret(&c, err) != 0)
+		return error_prefix(err, "%s: ", path);
+	*ret_config = TAKE(c);
 	return 0;
 }

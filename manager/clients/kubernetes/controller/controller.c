@@ -1,5 +1,6 @@
 #include "manager/clients/kubernetes/controller/controller.h"
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
 #include "common/io/os/program.h"
@@ -10,7 +11,9 @@
 #include "manager/clients/kubernetes/controller/served_check.h"
 #include "manager/clients/kubernetes/controller/service_writer.h"
 
-// By then the managers have closed a silent predecessor's connection, so a list shows whatever it still wrote.
+SCOPED_PTR_DEFINE(struct controller *, controller_destroy)
+
+// After this time the managers have closed a silent predecessor's connection, so a list shows all of its writes.
 #define PREDECESSOR_US ((CONN_DEAD_MS + CONN_PING_MS) * 1000ULL)
 
 struct controller {
@@ -42,7 +45,7 @@ struct controller {
 
 // ---- steps ----
 
-static struct mono_time earlier(struct mono_time a, struct mono_time b)
+static struct mono_time earlier_of(struct mono_time a, struct mono_time b)
 {
 	return mono_is_before(a, b) ? a : b;
 }
@@ -74,12 +77,12 @@ static struct mono_time use_managers(struct controller *c)
 	const struct mono_time outage = outage_step(&c->outage, &c->inventory.failure);
 	struct mono_time poll = inventory_step(&c->inventory);
 	if (c->inventory.is_up)
-		poll = earlier(poll, health_poll_step(&c->health));
+		poll = earlier_of(poll, health_poll_step(&c->health));
 	requester_step(&c->requester);
-	return earlier(earlier(outage, poll), served_check_step(&c->check));
+	return earlier_of(earlier_of(outage, poll), served_check_step(&c->check));
 }
 
-static struct mono_time act(struct controller *c)
+static struct mono_time step_controller(struct controller *c)
 {
 	struct kube_context *x = &c->context;
 	if (kube_sync_step(x->sync, kube_context_now(x)) != 0) {
@@ -92,7 +95,7 @@ static struct mono_time act(struct controller *c)
 		x->link != nullptr ? use_managers(c) : outage_step(&c->outage, &kube_identity_status(c->identity)->problem);
 	service_writer_step(&c->writer);
 	log_progress(c);
-	return earlier(due, kube_sync_due(x->sync));
+	return earlier_of(due, kube_sync_due(x->sync));
 }
 
 static void on_later(uv_timer_t *timer)
@@ -112,7 +115,7 @@ static void on_soon(uv_idle_t *idle)
 		return;
 	struct mono_time due = kube_view_step(&c->view);
 	if (kube_view_problem(&c->view) == nullptr)
-		due = earlier(due, act(c));
+		due = earlier_of(due, step_controller(c));
 	if (due.us != UINT64_MAX)
 		uv_timer_start(&c->later, on_later, (mono_elapsed_us(kube_context_now(x), due) + 999) / 1000, 0);
 }
@@ -243,9 +246,8 @@ static int start_parts(struct controller *c, struct error *err)
 	struct kube_context *x = &c->context;
 	const struct kube_config *config = &x->config;
 	struct kube_access access;
-	if (kube_access_load(config->kubeconfig, config->context, &access, err) != 0 ||
-	    kube_client_create(x->loop, &access, &x->client, err) != 0)
-		return err->code;
+	TRY(kube_access_load(config->kubeconfig, config->context, &access, err));
+	TRY(kube_client_create(x->loop, &access, &x->client, err));
 	const struct kube_sync_config sync = { .mapping = &config->mapping,
 		                                   .class = config->class,
 		                                   .is_default_class = config->is_default_class,
@@ -265,9 +267,8 @@ static int start_parts(struct controller *c, struct error *err)
 		                                     .duration_ms = config->lease_s * 1000,
 		                                     .on_change = on_leadership,
 		                                     .user = c };
-	if (kube_identity_create(&identity, &c->identity, err) != 0 ||
-	    kube_lease_create(x->client, &lease, &x->lease, err) != 0)
-		return err->code;
+	TRY(kube_identity_create(&identity, &c->identity, err));
+	TRY(kube_lease_create(x->client, &lease, &x->lease, err));
 	c->report =
 		(struct kube_report){ .context = x, .view = &c->view, .inventory = &c->inventory, .identity = c->identity };
 	c->monitor = kube_report_monitor(&c->report);
@@ -278,7 +279,7 @@ int controller_create(uv_loop_t *loop, const struct kube_config *config,
                       void (*on_end)(const struct error *err, void *user), void *user,
                       struct controller **ret_controller, struct error *err)
 {
-	struct controller *c = memory_array(1, sizeof *c);
+	SCOPED_PTR(controller_destroy) struct controller *c = memory_array(1, sizeof *c);
 	if (c == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	c->context = (struct kube_context){ .loop = loop, .config = *config, .wake = wake };
@@ -291,10 +292,7 @@ int controller_create(uv_loop_t *loop, const struct kube_config *config,
 	uv_timer_init(loop, &c->later);
 	c->soon.data = c->later.data = c;
 	c->n_handles = 2;
-	const int code = start_parts(c, err);
-	if (code == 0)
-		*ret_controller = c;
-	else
-		controller_destroy(c);
-	return code;
+	TRY(start_parts(c, err));
+	*ret_controller = TAKE(c);
+	return 0;
 }

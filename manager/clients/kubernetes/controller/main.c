@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
 #include "common/io/node/reload.h"
@@ -41,7 +42,7 @@ static void on_end(const struct error *err, void *user)
 	program_close_signals(&p->signals);
 }
 
-static int run(const struct kube_config *config, const char *path)
+static int run_controller(const struct kube_config *config, const char *path)
 {
 	struct program p = {};
 	reload_init(&p.reload, path);
@@ -62,7 +63,7 @@ static int run(const struct kube_config *config, const char *path)
 	return EXIT_SUCCESS;
 }
 
-static int complain(const struct error *err, int status)
+static int print_error(const struct error *err, int status)
 {
 	fprintf(stderr, "%s" NAME ": %s\n", log_priority(LOG_ERROR), err->text);
 	return status;
@@ -71,16 +72,13 @@ static int complain(const struct error *err, int status)
 // A missing file is only a warning, because the configuration may be meant for another machine.
 static int check_kubeconfig(const struct kube_config *config, struct error *err)
 {
-	struct kube_access loaded;
 	if (access(config->kubeconfig, F_OK) != 0) {
 		fprintf(stderr, "%s" NAME ": warning: kubeconfig: %s does not exist on this machine\n", log_priority(LOG_WARN),
 		        config->kubeconfig);
 		return 0;
 	}
-	const int code = kube_access_load(config->kubeconfig, config->context, &loaded, err);
-	if (code == 0)
-		kube_access_fini(&loaded);
-	return code;
+	SCOPED(kube_access_fini) struct kube_access loaded = {};
+	return kube_access_load(config->kubeconfig, config->context, &loaded, err);
 }
 
 // The certificate's name may differ from the tenant's: its grant connects the two.
@@ -97,8 +95,7 @@ static struct identity read_identity(const struct kube_config *config)
 
 static int read_config(const char *path, struct kube_config *config, struct error *err)
 {
-	if (kube_config_read_file(path, config, err) != 0)
-		return err->code;
+	TRY(kube_config_read_file(path, config, err));
 	const struct identity who = read_identity(config);
 	if (who.role == IDENTITY_TENANT)
 		return 0;
@@ -106,11 +103,11 @@ static int read_config(const char *path, struct kube_config *config, struct erro
 	                 path, config->tls_dir, IDENTITY_TEXT(&who));
 }
 
-static int check(const struct kube_config *config)
+static int check_config(const struct kube_config *config)
 {
 	struct error err = {};
 	if (config->kubeconfig[0] != '\0' && check_kubeconfig(config, &err) != 0)
-		return complain(&err, EXIT_FAILURE);
+		return print_error(&err, EXIT_FAILURE);
 	if (config->join_dir[0] != '\0')
 		return EXIT_SUCCESS;
 	const struct identity who = read_identity(config);
@@ -128,21 +125,9 @@ static const struct {
 	{ "uninstall", kube_uninstall_main },
 };
 
-static int carry_out(const struct program_options *o, struct kube_config *config)
-{
-	struct error err = {};
-	if (read_config(o->config, config, &err) != 0)
-		return complain(&err, o->checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG);
-	if (!o->checks_only)
-		return run(config, o->config);
-	const int status = check(config);
-	return status == EXIT_SUCCESS && o->reloads ? reload_request(NAME, o->config) : status;
-}
-
 int main(int argc, char **argv)
 {
 	struct program_options o;
-	struct kube_config config = {};
 	int status;
 	for (size_t i = 0; argc > 1 && i < countof(parts); i++)
 		if (strcmp(argv[1], parts[i].name) == 0)
@@ -153,7 +138,12 @@ int main(int argc, char **argv)
 	                           "The Helm chart's pods also use `run`, `site` and `uninstall`.",
 	                           nullptr, 0, &o, &status))
 		return status;
-	status = carry_out(&o, &config);
-	kube_config_fini(&config);
-	return status;
+	SCOPED(kube_config_fini) struct kube_config config = {};
+	struct error err = {};
+	if (read_config(o.config, &config, &err) != 0)
+		return print_error(&err, o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG);
+	if (!o.checks_only)
+		return run_controller(&config, o.config);
+	status = check_config(&config);
+	return status == EXIT_SUCCESS && o.reloads ? reload_request(NAME, o.config) : status;
 }

@@ -13,7 +13,7 @@ static bool is_unreachable(const struct error *err)
 	return err->code == ERR_UNAVAILABLE || err->code == ERR_TIMEOUT || err->code == ERR_IO;
 }
 
-static void tell(struct outage *o, const struct error *err)
+static void report_outage(struct outage *o, const struct error *err)
 {
 	char text[KUBE_PROBLEM_BYTES] = "";
 	if (o->cause.code == 0 || is_unreachable(&o->cause) != is_unreachable(err))
@@ -40,7 +40,7 @@ struct mono_time outage_step(struct outage *o, const struct error *err)
 		o->n_doublings += o->n_doublings < DOUBLINGS_MAX;
 		kube_lease_yield(x->lease);
 	} else if (!mono_is_before(now, o->reports_at)) {
-		tell(o, err);
+		report_outage(o, err);
 		o->reports_at = mono_add_us(now, REPORT_US);
 	}
 	return o->reports_at;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/utc.h"
 #include "common/model/value_text.h"
 #include "manager/clients/kubernetes/core/objects/objects.h"
@@ -20,16 +21,14 @@ static json_t *make_metadata(const struct kube_write *w)
 
 static json_t *make_ingress(const struct kube_write *w)
 {
-	json_t *list = json_array();
+	json_auto_t *list = json_array();
 	for (uint32_t i = 0; i < w->n_addrs; i++) {
 		json_t *entry =
 			json_pack("{s:s, s:s}", "ip", IP_ADDR_TEXT(&w->addrs[i]), "ipMode", w->is_proxy ? "Proxy" : "VIP");
-		if (json_array_append_new(list, entry) != 0) {
-			json_decref(list);
+		if (json_array_append_new(list, entry) != 0)
 			return nullptr;
-		}
 	}
-	return list;
+	return TAKE(list);
 }
 
 static json_t *make_condition(const char *type, bool is_true, const char *reason, const char *message,

@@ -78,7 +78,7 @@ static void begin_write(struct service_write *s)
 		end_write(s, true);
 		return;
 	}
-	json_t *patch = service_json_patch(s->write, now_ms);
+	json_auto_t *patch = service_json_patch(s->write, now_ms);
 	text_format(path, sizeof path, "/api/v1/namespaces/%s/services/%s/status", s->service.namespace, s->service.name);
 	const struct kube_request request = { .method = "PATCH",
 		                                  .path = path,
@@ -87,7 +87,6 @@ static void begin_write(struct service_write *s)
 		                                  .on_reply = on_patched,
 		                                  .user = s };
 	s->call = patch != nullptr ? kube_client_send(x->client, &request) : nullptr;
-	json_decref(patch);
 	if (s->call == nullptr)
 		on_patched(&(struct kube_reply){ .error = { .code = ERR_NO_MEMORY, .text = "out of memory" } }, s);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 // A Service offers its address to a pod.
 struct offer {
@@ -78,7 +79,7 @@ static bool plan_rules(const struct egress_facts *f, struct egress_plan *plan)
 {
 	const uint32_t most = count_prefixes(&f->lists[EGRESS_SLICES]);
 	plan->rules = memory_array(most, sizeof *plan->rules);
-	struct offer *offers = plan->rules != nullptr ? memory_array(most, sizeof *offers) : nullptr;
+	SCOPED_MEMORY struct offer *offers = plan->rules != nullptr ? memory_array(most, sizeof *offers) : nullptr;
 	if (offers == nullptr)
 		return false;
 	const uint32_t n = collect_offers(f, offers);
@@ -91,7 +92,6 @@ static bool plan_rules(const struct egress_facts *f, struct egress_plan *plan)
 		plan->rules[plan->n_rules++] = *best;
 		plan->n_contested += is_contested;
 	}
-	memory_free(offers);
 	return true;
 }
 
@@ -104,7 +104,7 @@ static uint32_t copy_prefixes(const struct egress_fact_list *list, struct ip_pre
 	return n;
 }
 
-// By family first: IPv4 would otherwise lie between ::/0 and the prefixes inside it.
+// Orders by family first, because IPv4 would otherwise lie between ::/0 and the prefixes inside it.
 static int compare_prefixes(const void *first, const void *second)
 {
 	const struct ip_prefix *a = first;
@@ -171,12 +171,14 @@ static bool plan_closed(const struct egress_facts *f, struct egress_plan *plan)
 
 int egress_plan_make(const struct egress_facts *f, struct egress_plan *ret_plan)
 {
-	struct egress_plan plan = {};
-	if (!plan_rules(f, &plan) || !plan_closed(f, &plan) || (plan.n_rules > 0 && !plan_exempt(f, &plan))) {
-		egress_plan_fini(&plan);
+	SCOPED(egress_plan_fini) struct egress_plan plan = {};
+	if (!plan_rules(f, &plan))
 		return ERR_NO_MEMORY;
-	}
-	*ret_plan = plan;
+	if (!plan_closed(f, &plan))
+		return ERR_NO_MEMORY;
+	if (plan.n_rules > 0 && !plan_exempt(f, &plan))
+		return ERR_NO_MEMORY;
+	*ret_plan = TAKE(plan);
 	return 0;
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/kubernetes/core/mapping/draft.h"
 #include "manager/clients/kubernetes/core/mapping/mapping.h"
 #include "manager/clients/kubernetes/core/mapping/subset.h"
@@ -16,7 +17,7 @@ struct pod {
 	struct ip_addr addr;
 };
 
-// The pods that were found on usable nodes, and what was left out.
+// The pods that were found on usable nodes, and the reasons why others were left out.
 struct pod_counts {
 	struct pod *pods;
 	uint32_t n_pods;
@@ -97,8 +98,8 @@ static int compare_pods(const void *a, const void *b)
 	return memcmp(a, b, sizeof(struct pod));
 }
 
-// Frees the pods, and returns their nodes. A pod that is in two slices counts once. `items` is the caller's, or NULL if
-// out of memory.
+// Frees the pods, and returns their nodes. A pod that is in two slices counts once. The caller owns the result's
+// `items`, which is NULL if out of memory.
 static struct kube_candidates weigh_nodes(struct pod_counts *c)
 {
 	struct kube_candidates nodes = { .items =
@@ -146,8 +147,8 @@ static int add_egress(struct kube_draft *d)
 // ---- endpoints ----
 
 // Each port gets an equal part of the VIP's DIPs.
-static int choose(const struct kube_draft *d, const struct kube_claim *c, const struct kube_candidates *from,
-                  uint64_t n_wanted, const struct endpoint *present)
+static int choose_dips(const struct kube_draft *d, const struct kube_claim *c, const struct kube_candidates *from,
+                       uint64_t n_wanted, const struct endpoint *present)
 {
 	uint32_t limit = (LIMIT_DIPS_PER_VIP - d->vip->n_snat_dips) / d->n_claims;
 	if (limit > LIMIT_DIPS_PER_ENDPOINT)
@@ -164,7 +165,8 @@ static int choose(const struct kube_draft *d, const struct kube_claim *c, const 
 	return code;
 }
 
-// kube-proxy fails the health check of a node whose pods all terminate, but still forwards to them. ALL_DOWN_SEND keeps such nodes in use.
+// kube-proxy fails the health check of a node whose pods all terminate, but still forwards to them. ALL_DOWN_SEND keeps
+// such nodes in use.
 static int add_local(const struct kube_draft *d, const struct kube_claim *c)
 {
 	struct pod_counts counts = {};
@@ -185,7 +187,7 @@ static int add_local(const struct kube_draft *d, const struct kube_claim *c)
 	const struct kube_candidates nodes = weigh_nodes(&counts);
 	if (nodes.items == nullptr)
 		return ERR_NO_MEMORY;
-	const int code = choose(d, c, &nodes, nodes.n, kube_draft_present(d, c->port));
+	const int code = choose_dips(d, c, &nodes, nodes.n, kube_draft_present(d, c->port));
 	memory_free(nodes.items);
 	return code;
 }
@@ -201,7 +203,7 @@ static const struct endpoint *find_present_subset(const struct kube_draft *d, co
 	return nullptr;
 }
 
-// Can pods, a group or the pool tie the address to a cordoned node?
+// Returns true if pods, a sync group or the pool can tie the address to a cordoned node.
 static bool is_holder_constrained(const struct kube_draft *d)
 {
 	const struct pool *pool = kube_pool_lookup(d->group, d->pool);
@@ -219,7 +221,7 @@ static int add_holders(const struct kube_draft *d, const struct kube_claim *c, c
 	const struct kube_candidates *nodes = &d->group->nodes->best_holders[d->family];
 	if (nodes->n == 0 || is_holder_constrained(d))
 		nodes = &d->group->nodes->holders[d->family];
-	return choose(d, c, nodes, nodes->n, present);
+	return choose_dips(d, c, nodes, nodes->n, present);
 }
 
 static int add_cluster(const struct kube_draft *d, const struct kube_claim *c)
@@ -240,13 +242,13 @@ static int add_cluster(const struct kube_draft *d, const struct kube_claim *c)
 	// A full subset misses nothing. Reporting would rewrite every Service of a large cluster whenever a node joins.
 	if (nodes->n < n_wanted)
 		report_unknown_node(d, c->member, nodes->stranger);
-	return choose(d, c, nodes, n_wanted, present);
+	return choose_dips(d, c, nodes, n_wanted, present);
 }
 
 int kube_backends_add(struct kube_draft *d)
 {
-	int code = add_egress(d);
-	for (const struct kube_claim *c = d->claims; code == 0 && c < d->claims + d->n_claims; c++)
-		code = c->member->service->is_local ? add_local(d, c) : add_cluster(d, c);
-	return code;
+	TRY(add_egress(d));
+	for (const struct kube_claim *c = d->claims; c < d->claims + d->n_claims; c++)
+		TRY(c->member->service->is_local ? add_local(d, c) : add_cluster(d, c));
+	return 0;
 }

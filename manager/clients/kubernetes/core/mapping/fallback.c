@@ -1,4 +1,7 @@
+#include "common/base/scope.h"
 #include "manager/clients/kubernetes/core/mapping/mapping.h"
+
+SCOPED_PTR_DEFINE(struct vip_config *, vip_config_destroy)
 
 // The lists are swapped, so that each still has one owner.
 static void take_lists(struct vip_config *vip, struct vip_config *from)
@@ -26,10 +29,11 @@ static void take_lists(struct vip_config *vip, struct vip_config *from)
 
 struct vip_config *kube_vip_fallback(const struct vip_config *present, const struct vip_config *wanted)
 {
-	struct vip_config *spare = vip_config_clone(wanted);
-	struct vip_config *vip = spare != nullptr ? vip_config_clone(present) : nullptr;
+	SCOPED_PTR(vip_config_destroy) struct vip_config *spare = vip_config_clone(wanted);
+	if (spare == nullptr)
+		return nullptr;
+	struct vip_config *vip = vip_config_clone(present);
 	if (vip != nullptr)
 		take_lists(vip, spare);
-	vip_config_destroy(spare);
 	return vip;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/kubernetes/core/mapping/draft.h"
 
 const char *kube_vip_name(const char *cluster, const struct kube_service *s, char buf[VIP_NAME_BYTES])
@@ -18,7 +19,8 @@ const char *kube_vip_name(const char *cluster, const struct kube_service *s, cha
 	return buf;
 }
 
-// With PreferDualStack and an address of the other family, this is only a notice.
+// Reports that the members get no address of this family. For a Service with PreferDualStack and an address of the
+// other family, that is only a notice.
 static void report_missing_family(const struct kube_draft *d, const char *reason, const char *text)
 {
 	for (uint32_t i = 0; i < d->n_members; i++) {
@@ -73,7 +75,7 @@ static bool check_place(const struct kube_draft *d, struct kube_place place)
 }
 
 // Puts the document at this place. Destroys it and returns NULL if it is not valid there.
-static struct vip_config *settle(const struct kube_draft *d, struct vip_config *vip, struct kube_place place)
+static struct vip_config *place_document(const struct kube_draft *d, struct vip_config *vip, struct kube_place place)
 {
 	struct error err;
 	vip->vip = place.addr;
@@ -94,7 +96,8 @@ static int keep_present(const struct kube_draft *d, struct kube_mapped *out)
 	return d->present != nullptr && out->vip == nullptr ? ERR_NO_MEMORY : 0;
 }
 
-// A Service that has lost all its ports keeps the address for later. A VIP needs an endpoint, so the old ones stay and refuse connections.
+// A Service that has lost all its ports keeps the address for later. A VIP needs an endpoint, so the old endpoints stay
+// and refuse connections.
 static int reserve_address(const struct kube_draft *d, struct kube_mapped *out)
 {
 	const int code = keep_present(d, out);
@@ -106,31 +109,34 @@ static int reserve_address(const struct kube_draft *d, struct kube_mapped *out)
 	return 0;
 }
 
-// Defaults and labels depend on the pool. *ret_vip is the caller's, also on failure.
+// Makes the VIP's document for this place, since defaults and labels depend on the pool. The caller owns *ret_vip, also
+// after a failure.
 static int make_document(struct kube_draft *d, struct kube_place place, struct vip_config **ret_vip)
 {
 	d->pool = place.pool;
 	*ret_vip = d->vip = memory_array(1, sizeof *d->vip);
-	if (d->vip == nullptr || kube_options_add(d) != 0 || kube_ports_add(d) != 0 || kube_backends_add(d) != 0 ||
-	    kube_labels_add(d, d->vip, place.pool) != 0)
+	if (d->vip == nullptr)
 		return ERR_NO_MEMORY;
-	*ret_vip = settle(d, d->vip, place);
+	TRY(kube_options_add(d));
+	TRY(kube_ports_add(d));
+	TRY(kube_backends_add(d));
+	TRY(kube_labels_add(d, d->vip, place.pool));
+	*ret_vip = place_document(d, d->vip, place);
 	return 0;
 }
 
-static int build(struct kube_draft *d, struct kube_mapped *out)
+static int build_documents(struct kube_draft *d, struct kube_mapped *out)
 {
 	struct kube_place place;
 	const bool has_nodes = check_nodes(d);
 	const bool has_new_place = kube_address_choose(d, &place) && has_nodes && check_place(d, place);
 	if (d->present == nullptr && !has_new_place)
 		return 0;
-	if (d->present != nullptr && has_new_place && make_document(d, place, &out->moved) != 0)
-		return ERR_NO_MEMORY;
+	if (d->present != nullptr && has_new_place)
+		TRY(make_document(d, place, &out->moved));
 	if (d->present != nullptr)
 		place = (struct kube_place){ d->present->vip, d->present->pool };
-	if (make_document(d, place, &out->vip) != 0)
-		return ERR_NO_MEMORY;
+	TRY(make_document(d, place, &out->vip));
 	return out->vip != nullptr ? 0 : keep_present(d, out);
 }
 
@@ -157,7 +163,7 @@ static int map_family(struct kube_draft *d, struct kube_mapped *out)
 		return 0;
 	qsort(d->members, d->n_members, sizeof(struct kube_member *), compare_ages);
 	kube_ports_claim(d);
-	const int code = d->n_members > 0 ? build(d, out) : reserve_address(d, out);
+	const int code = d->n_members > 0 ? build_documents(d, out) : reserve_address(d, out);
 	for (uint32_t i = 0; i < d->n_members; i++)
 		d->members[i]->outcome.has_family[d->family] = out->vip != nullptr;
 	return code;

@@ -3,7 +3,10 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
+
+SCOPED_PTR_DEFINE(struct kube_node_set *, kube_node_set_destroy)
 
 struct inputs {
 	const struct kube_node *const *nodes;
@@ -20,7 +23,7 @@ static int compare_names(const void *a, const void *b)
 	return strcmp(a, b);
 }
 
-// The node's first address of this family that is a DIP, or NULL.
+// Returns the DIP for the node's first address of this family that has one, or NULL.
 static const struct kube_dip *find_dip(const struct kube_node *node, enum kube_family family, const struct inputs *in)
 {
 	for (const struct ip_addr *addr = node->addresses; addr < node->addresses + node->n_addresses; addr++) {
@@ -31,7 +34,8 @@ static const struct kube_dip *find_dip(const struct kube_node *node, enum kube_f
 	return nullptr;
 }
 
-// Installers put the label on control planes, and a small cluster has no other nodes.
+// The label that excludes a node from load balancers counts only if a usable node without it remains. Installers put
+// the label on control planes, and a small cluster has no other nodes.
 static bool is_label_honoured(const struct inputs *in)
 {
 	for (uint32_t i = 0; i < in->n_nodes; i++) {
@@ -77,7 +81,8 @@ static struct kube_backend backend_of(const struct kube_node *node, const struct
 	return b;
 }
 
-// The Node of a replaced machine can linger with the address of its successor.
+// Sorts the candidates and removes duplicates. The Node of a replaced machine can linger with the address of its
+// successor.
 static void sort_candidates(struct kube_candidates *c, uint32_t n)
 {
 	qsort(c->items, n, sizeof *c->items, ip_addr_compare_items);
@@ -136,25 +141,25 @@ struct kube_node_set *kube_node_set_create(const struct kube_node *const *nodes,
                                            const struct kube_dip *dips, uint32_t n_dips)
 {
 	struct inputs in = { .nodes = nodes, .n_nodes = n_nodes, .dips = dips, .n_dips = n_dips };
-	struct kube_node_set *set = memory_array(1, sizeof *set);
+	SCOPED_PTR(kube_node_set_destroy) struct kube_node_set *set = memory_array(1, sizeof *set);
 	if (set == nullptr)
 		return nullptr;
 	in.honours_label = is_label_honoured(&in);
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
 		in.last_ranks[f] = find_last_rank(f, &in);
 	set->backends = memory_array(n_nodes, sizeof *set->backends);
-	if (set->backends != nullptr) {
-		for (; set->n < n_nodes; set->n++) {
-			const struct kube_backend b = backend_of(nodes[set->n], &in);
-			set->backends[set->n] = b;
-			set->has_vms |= b.is_vm && !b.is_excluded;
-		}
-		qsort(set->backends, set->n, sizeof *set->backends, compare_names);
-		if (list_family(set, KUBE_IPV4) && list_family(set, KUBE_IPV6))
-			return set;
+	if (set->backends == nullptr)
+		return nullptr;
+	for (; set->n < n_nodes; set->n++) {
+		const struct kube_backend b = backend_of(nodes[set->n], &in);
+		set->backends[set->n] = b;
+		set->has_vms |= b.is_vm && !b.is_excluded;
 	}
-	kube_node_set_destroy(set);
-	return nullptr;
+	qsort(set->backends, set->n, sizeof *set->backends, compare_names);
+	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
+		if (!list_family(set, f))
+			return nullptr;
+	return TAKE(set);
 }
 
 void kube_node_set_destroy(struct kube_node_set *set)

@@ -4,6 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 
 struct subset {
@@ -19,7 +20,7 @@ struct ranked {
 	const struct kube_candidate *node;
 };
 
-static void take(struct subset *s, const struct kube_candidate *node)
+static void add_to_subset(struct subset *s, const struct kube_candidate *node)
 {
 	s->chosen->dips[s->chosen->n_dips++] = (struct endpoint_dip){ .dip = node->dip, .weight = node->weight };
 }
@@ -33,7 +34,7 @@ static bool keep_present(struct subset *s)
 			sorted_lookup(&s->present->dips[i].dip, s->from->items, s->from->n, sizeof *node, ip_addr_compare_items);
 		if (node == nullptr)
 			return false;
-		take(s, node);
+		add_to_subset(s, node);
 	}
 	return s->chosen->n_dips == s->size;
 }
@@ -49,7 +50,7 @@ static int compare_best_first(const void *a, const void *b)
 
 static int take_best(struct subset *s)
 {
-	struct ranked *all = memory_array(s->from->n, sizeof *all);
+	SCOPED_MEMORY struct ranked *all = memory_array(s->from->n, sizeof *all);
 	if (all == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < s->from->n; i++) {
@@ -60,8 +61,7 @@ static int take_best(struct subset *s)
 	qsort(all, s->from->n, sizeof *all, compare_best_first);
 	s->chosen->n_dips = 0;
 	for (uint32_t i = 0; i < s->size; i++)
-		take(s, all[i].node);
-	memory_free(all);
+		add_to_subset(s, all[i].node);
 	return 0;
 }
 

@@ -1,4 +1,4 @@
-// The groups, and what we know of their VIPs.
+// The groups, and the last known state of their VIPs.
 #include <stdcountof.h>
 
 #include "manager/clients/kubernetes/core/sync/claims.h"

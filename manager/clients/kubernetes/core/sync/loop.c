@@ -202,7 +202,7 @@ static void schedule_retry(struct kube_sync *s, struct sync_group *g, const stru
 	}
 }
 
-static void settle(struct kube_sync *s, struct sync_group *g, const struct sync_plan *plan)
+static void settle_group(struct kube_sync *s, struct sync_group *g, const struct sync_plan *plan)
 {
 	sync_queue_remove(&g->stage);
 	g->is_urgent = false;
@@ -220,7 +220,7 @@ static void settle(struct kube_sync *s, struct sync_group *g, const struct sync_
 	schedule_retry(s, g, plan);
 }
 
-static void reconcile(struct kube_sync *s, struct sync_group *g)
+static void reconcile_group(struct kube_sync *s, struct sync_group *g)
 {
 	struct sync_plan plan;
 	if (g->is_unsure) {
@@ -229,7 +229,7 @@ static void reconcile(struct kube_sync *s, struct sync_group *g)
 		sync_group_remove(s, g);
 	} else if (sync_plan_init(&plan, s, g)) {
 		if (!sync_requests_stage(s, g, &plan))
-			settle(s, g, &plan);
+			settle_group(s, g, &plan);
 		sync_plan_fini(&plan);
 	}
 }
@@ -252,7 +252,7 @@ int kube_sync_step(struct kube_sync *s, struct mono_time now)
 	sync_notices_step(s);
 	struct sync_group *g;
 	for (uint32_t i = 0; i < GROUPS_PER_STEP && sync_is_active(s) && (g = next_dirty(s)) != nullptr; i++)
-		reconcile(s, g);
+		reconcile_group(s, g);
 	if (next_dirty(s) == nullptr)
 		s->is_first_pass = false;
 	return s->is_broken ? ERR_NO_MEMORY : 0;

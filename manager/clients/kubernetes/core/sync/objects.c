@@ -1,9 +1,10 @@
 // Keeps the objects of Kubernetes, and wakes the groups that a change concerns.
+#include "common/base/scope.h"
 #include "manager/clients/kubernetes/core/sync/claims.h"
 
 struct stored {
 	struct kube_meta *meta; // the object begins with it
-	uint32_t list; // the last one that had it
+	uint32_t list; // the number of the last list that contained the object
 };
 
 struct key {
@@ -81,7 +82,8 @@ static bool has_our_class(const struct kube_sync *s, const struct kube_service *
 	return kube_service_is_wanted(&alive, s->config.class, s->config.is_default_class);
 }
 
-// A Service that one of our VIPs serves stays ours, so that a mistyped or forgotten class in the configuration deletes nothing.
+// A Service that one of our VIPs serves stays ours, so that a mistyped or forgotten class in the configuration deletes
+// nothing.
 static bool is_wanted(const struct kube_sync *s, const struct kube_service *service)
 {
 	if (service == nullptr || service->is_deleting)
@@ -117,12 +119,13 @@ static struct sync_group *choose_group(struct kube_sync *s, const struct sync_en
 		kube_vip_name(s->config.mapping->cluster, service, name);
 	if (e->is_wanted || !service->is_load_balancer || has_our_class(s, service))
 		return sync_group_insert(s, name);
-	// A controller of another class uses the same finalizer. Only a VIP without other Services shows that this one is ours.
+	// A controller of another class uses the same finalizer. Only a VIP without other Services shows that this
+	// Service is ours.
 	struct sync_group *g = sync_group_lookup(s, name);
 	return g != nullptr && !sync_group_is_wanted(g) && sync_group_has_vip(g) ? g : nullptr;
 }
 
-static void join(struct kube_sync *s, struct sync_entry *e, struct sync_group *g)
+static void join_group(struct kube_sync *s, struct sync_entry *e, struct sync_group *g)
 {
 	if (e->group == g)
 		return;
@@ -131,7 +134,8 @@ static void join(struct kube_sync *s, struct sync_entry *e, struct sync_group *g
 	sync_timer_stop(&s->pauses, &e->pause);
 	e->n_writes = 0;
 	e->health = (struct sync_health){};
-	// A controller without the managers' list never reconciles, and would collect the names of all Services that ever existed.
+	// A controller without the managers' list never reconciles, and would collect the names of all Services that
+	// ever existed.
 	const struct sync_group *old = e->group;
 	if (!s->sources[KUBE_SOURCE_MANAGERS].is_complete && old != nullptr && old->members.n == 0 &&
 	    !sync_group_has_vip(old) && s->stages[STAGE_SENT].n == 0)
@@ -177,7 +181,7 @@ static void replace_service(struct kube_sync *s, const struct kube_meta *meta, c
 		return;
 	link_claims(s, e, -1);
 	if (e->service != nullptr && strcmp(e->service->meta.uid, meta->uid) != 0)
-		join(s, e, nullptr);
+		join_group(s, e, nullptr);
 	// A list may repeat the version that a write is still about to replace.
 	if (e->service == nullptr || strcmp(e->service->meta.version, meta->version) != 0)
 		memset(e->offered, 0, sizeof e->offered);
@@ -188,7 +192,7 @@ static void replace_service(struct kube_sync *s, const struct kube_meta *meta, c
 	e->has_changed = true;
 	if (e->n_writes < SYNC_PROMPT_WRITES)
 		sync_timer_stop(&s->pauses, &e->pause);
-	join(s, e, choose_group(s, e));
+	join_group(s, e, choose_group(s, e));
 	link_claims(s, e, 1);
 	sync_notice_update(s, e);
 	sync_entry_drop_if_unused(s, e);
@@ -200,7 +204,7 @@ void sync_objects_regroup(struct kube_sync *s)
 	for (uint32_t i = 0; i < s->entries.n; i++) {
 		struct sync_entry *e = paged_array_at(&s->entries, i);
 		e->is_wanted = is_wanted(s, e->service);
-		join(s, e, choose_group(s, e));
+		join_group(s, e, choose_group(s, e));
 		sync_notice_update(s, e);
 	}
 }
@@ -261,17 +265,17 @@ static bool is_unknown(const struct kube_node_set *set, const struct kube_node *
 void sync_objects_index_nodes(struct kube_sync *s)
 {
 	const struct paged_array *objects = &s->sources[KUBE_SOURCE_NODES].objects;
-	const struct kube_node **nodes = memory_array(objects->n, sizeof(void *));
-	for (uint32_t i = 0; nodes != nullptr && i < objects->n; i++)
-		nodes[i] = (const void *)((const struct stored *)paged_array_at(objects, i))->meta;
-	struct kube_node_set *set =
-		nodes != nullptr ? kube_node_set_create(nodes, objects->n, s->dips, s->n_dips) : nullptr;
 	s->n_unknown_nodes = 0;
-	for (uint32_t i = 0; set != nullptr && i < objects->n; i++)
-		s->n_unknown_nodes += is_unknown(set, nodes[i]);
-	memory_free(nodes);
+	SCOPED_MEMORY const struct kube_node **nodes = memory_array(objects->n, sizeof(void *));
+	if (!sync_has_memory(s, nodes != nullptr))
+		return;
+	for (uint32_t i = 0; i < objects->n; i++)
+		nodes[i] = (const void *)((const struct stored *)paged_array_at(objects, i))->meta;
+	struct kube_node_set *set = kube_node_set_create(nodes, objects->n, s->dips, s->n_dips);
 	if (!sync_has_memory(s, set != nullptr))
 		return;
+	for (uint32_t i = 0; i < objects->n; i++)
+		s->n_unknown_nodes += is_unknown(set, nodes[i]);
 	if (s->nodes == nullptr || !kube_node_set_equal(s->nodes, set))
 		sync_groups_wake(s);
 	kube_node_set_destroy(s->nodes);
@@ -293,8 +297,8 @@ static void destroy_object(enum kube_source source, void *object)
 		kube_node_destroy(object);
 }
 
-// One of the two may be NULL.
-static void replace(struct kube_sync *s, enum kube_source source, void *old, void *object)
+// Either `old` or `object` may be NULL. Destroys `old`.
+static void replace_object(struct kube_sync *s, enum kube_source source, void *old, void *object)
 {
 	if (source == KUBE_SOURCE_SERVICES) {
 		replace_service(s, object != nullptr ? object : old, object);
@@ -313,11 +317,11 @@ static void remove_at(struct kube_sync *s, enum kube_source source, uint32_t i)
 {
 	struct stored *stored = paged_array_at(&s->sources[source].objects, i);
 	paged_array_remove(&s->sources[source].objects, i);
-	replace(s, source, stored->meta, nullptr);
+	replace_object(s, source, stored->meta, nullptr);
 	memory_free(stored);
 }
 
-static void take(struct kube_sync *s, enum kube_source source, struct kube_meta *meta, bool is_deleted)
+static void take_object(struct kube_sync *s, enum kube_source source, struct kube_meta *meta, bool is_deleted)
 {
 	void *found;
 	struct paged_array *objects = &s->sources[source].objects;
@@ -336,7 +340,7 @@ static void take(struct kube_sync *s, enum kube_source source, struct kube_meta 
 	}
 	struct kube_meta *old = stored->meta;
 	*stored = (struct stored){ meta, s->sources[source].list };
-	replace(s, source, old, meta);
+	replace_object(s, source, old, meta);
 }
 
 void kube_sync_on_service(struct kube_sync *s, struct kube_service *service, bool is_deleted)
@@ -345,22 +349,22 @@ void kube_sync_on_service(struct kube_sync *s, struct kube_service *service, boo
 	const struct stored *namespace =
 		paged_array_lookup(&s->sources[KUBE_SOURCE_NAMESPACES].objects, &key, compare_stored);
 	service->namespace = namespace != nullptr ? (const void *)namespace->meta : nullptr;
-	take(s, KUBE_SOURCE_SERVICES, &service->meta, is_deleted);
+	take_object(s, KUBE_SOURCE_SERVICES, &service->meta, is_deleted);
 }
 
 void kube_sync_on_slice(struct kube_sync *s, struct kube_slice *slice, bool is_deleted)
 {
-	take(s, KUBE_SOURCE_SLICES, &slice->meta, is_deleted);
+	take_object(s, KUBE_SOURCE_SLICES, &slice->meta, is_deleted);
 }
 
 void kube_sync_on_node(struct kube_sync *s, struct kube_node *node, bool is_deleted)
 {
-	take(s, KUBE_SOURCE_NODES, &node->meta, is_deleted);
+	take_object(s, KUBE_SOURCE_NODES, &node->meta, is_deleted);
 }
 
 void kube_sync_on_namespace(struct kube_sync *s, struct kube_namespace *namespace, bool is_deleted)
 {
-	take(s, KUBE_SOURCE_NAMESPACES, &namespace->meta, is_deleted);
+	take_object(s, KUBE_SOURCE_NAMESPACES, &namespace->meta, is_deleted);
 }
 
 void sync_objects_sweep(struct kube_sync *s, enum kube_source source)

@@ -1,6 +1,8 @@
 #include "manager/clients/kubernetes/core/sync/plan.h"
 
-// What the functions below work on: one family of a group.
+#include "common/base/scope.h"
+
+// The functions below plan one address family of a group.
 struct planner {
 	struct kube_sync *sync;
 	const struct sync_group *group;
@@ -12,7 +14,8 @@ struct planner {
 
 // ---- mapping ----
 
-// A guest's requests are for its new VIP, so its copy makes none, and it yields to all members.
+// Copies a guest's Service without its requests for a pool or address, since those are meant for its new VIP. The copy
+// counts as the youngest Service, so that it yields to all members.
 static struct kube_service copy_guest(const struct kube_sync *s, const struct sync_group *g, const struct sync_entry *e)
 {
 	struct kube_service guest = *e->service;
@@ -38,7 +41,7 @@ static struct kube_member member_of(const struct sync_entry *e)
 	return m;
 }
 
-// Without a plan, it only counts them.
+// Adds the guests to the plan, and returns their number. If `p` is NULL, it only counts them.
 static uint32_t collect_guests(const struct kube_sync *s, const struct sync_group *g, struct sync_plan *p)
 {
 	uint32_t n = 0;
@@ -78,8 +81,8 @@ static bool collect_members(struct kube_sync *s, const struct sync_group *g, str
 	return true;
 }
 
-static struct kube_group describe(const struct kube_sync *s, const struct sync_group *g, struct kube_member *members,
-                                  uint32_t n)
+static struct kube_group describe_group(const struct kube_sync *s, const struct sync_group *g,
+                                        struct kube_member *members, uint32_t n)
 {
 	struct kube_group in = sync_pools(s);
 	in.nodes = s->nodes;
@@ -95,9 +98,10 @@ static struct kube_group describe(const struct kube_sync *s, const struct sync_g
 
 // ---- attempts ----
 
-// Makes the document the change, unless the managers have just refused it. Then it returns their refusal.
-static const struct sync_refusal *propose(const struct planner *p, enum sync_attempt attempt,
-                                          const struct vip_config *vip)
+// Makes the document the planned change. If the managers have just refused that document, it returns their refusal
+// instead.
+static const struct sync_refusal *propose_change(const struct planner *p, enum sync_attempt attempt,
+                                                 const struct vip_config *vip)
 {
 	const struct sync_refusal *refusal = p->slot->refusals[attempt];
 	if (refusal != nullptr && !refusal->is_due && vip_config_equal(refusal->vip, vip))
@@ -119,8 +123,8 @@ static bool has_better_right(const struct planner *p, const struct ip_addr *addr
 	return holder != nullptr && (sync_is_published(holder, p->family) || sync_is_foreign(p->sync, holder, p->family));
 }
 
-// The oldest member with an address in its status to which no other group has a better right.
-// A member that could get no new address may still keep the one that it has.
+// Returns the oldest member whose status has an address to which no other group has a better right. A member that could
+// get no new address may still keep its present one.
 static const struct kube_member *find_claimant(const struct planner *p, bool can_get_new)
 {
 	const struct kube_member *oldest = nullptr;
@@ -135,8 +139,9 @@ static const struct kube_member *find_claimant(const struct planner *p, bool can
 	return oldest;
 }
 
-// A refusal may have nothing to do with the address. But a VIP forgets its refusals when it gets another one, so this is tried once more, with a
-// document that the managers have just accepted, before the status changes.
+// Tries to keep the address in a member's status. A refusal may have nothing to do with the address. But a VIP forgets
+// its refusals when it gets another address, so the old address is tried once more before the status changes, with a
+// document that the managers have just accepted.
 static void plan_keep(const struct planner *p, const struct vip_config *wanted)
 {
 	const struct kube_member *claimant = find_claimant(p, wanted != nullptr);
@@ -150,20 +155,19 @@ static void plan_keep(const struct planner *p, const struct vip_config *wanted)
 	assumed.vip = *addr;
 	if (pool != nullptr)
 		memcpy(assumed.pool, pool->name, sizeof assumed.pool);
-	struct kube_member *members = memory_copy(p->plan->members, p->plan->n_wanted * sizeof *members);
-	struct kube_group in = describe(p->sync, p->group, members, p->plan->n_wanted);
+	SCOPED_MEMORY struct kube_member *members = memory_copy(p->plan->members, p->plan->n_wanted * sizeof *members);
+	struct kube_group in = describe_group(p->sync, p->group, members, p->plan->n_wanted);
 	in.present[p->family] = donor != nullptr ? donor->slots[p->family].vip : &assumed;
 	struct kube_mapped mapped[KUBE_FAMILIES];
-	if (sync_has_memory(p->sync, members != nullptr && kube_map(&in, mapped) == 0)) {
-		const struct kube_mapped *m = &mapped[p->family];
-		const bool has_left_on_request = m->moved != nullptr && p->slot->vip != nullptr;
-		const bool is_served = members[claimant - p->plan->members].outcome.has_family[p->family];
-		if (m->vip != nullptr && (wanted != nullptr || is_served) && !has_left_on_request &&
-		    propose(p, ATTEMPT_KEEP, m->vip) == nullptr)
-			p->change->donor = donor;
-		kube_mapped_fini(mapped);
-	}
-	memory_free(members);
+	if (!sync_has_memory(p->sync, members != nullptr && kube_map(&in, mapped) == 0))
+		return;
+	const struct kube_mapped *m = &mapped[p->family];
+	const bool has_left_on_request = m->moved != nullptr && p->slot->vip != nullptr;
+	const bool is_served = members[claimant - p->plan->members].outcome.has_family[p->family];
+	if (m->vip != nullptr && (wanted != nullptr || is_served) && !has_left_on_request &&
+	    propose_change(p, ATTEMPT_KEEP, m->vip) == nullptr)
+		p->change->donor = donor;
+	kube_mapped_fini(mapped);
 }
 
 // Gives the present document the DIPs of the wanted one.
@@ -171,7 +175,7 @@ static void plan_backends(const struct planner *p, const struct vip_config *want
 {
 	struct vip_config *vip = kube_vip_fallback(p->slot->vip, wanted);
 	if (sync_has_memory(p->sync, vip != nullptr) && !vip_config_equal(vip, p->slot->vip))
-		p->change->stuck = propose(p, ATTEMPT_BACKENDS, vip);
+		p->change->stuck = propose_change(p, ATTEMPT_BACKENDS, vip);
 	vip_config_destroy(vip);
 }
 
@@ -192,7 +196,7 @@ static bool is_taken(const struct planner *p, const struct ip_addr *addr)
 	return (holder != nullptr && holder != p->group) || sync_claimants_of(p->sync, p->group, addr).has_rival;
 }
 
-// A creation or a move.
+// Plans the creation or the move of a VIP, unless its address is taken.
 static void plan_place(const struct planner *p, enum sync_attempt attempt, const struct vip_config *vip)
 {
 	if (vip_is_unplaced(vip) && would_get_foreign_addr(p, vip))
@@ -200,7 +204,7 @@ static void plan_place(const struct planner *p, enum sync_attempt attempt, const
 	else if (!vip_is_unplaced(vip) && is_taken(p, &vip->vip))
 		p->change->taken = vip->vip;
 	else
-		p->change->refusal = propose(p, attempt, vip);
+		p->change->refusal = propose_change(p, attempt, vip);
 }
 
 // Tries the address that a member had before an uninstallation. Anybody can write that note, so it gives no right that
@@ -215,12 +219,12 @@ static void plan_return(const struct planner *p, const struct vip_config *wanted
 			continue;
 		struct vip_config placed = *wanted;
 		placed.vip = *addr;
-		(void)propose(p, ATTEMPT_RETURN, &placed);
+		(void)propose_change(p, ATTEMPT_RETURN, &placed);
 		return;
 	}
 }
 
-// Has a member brought the address along from a group that no longer needs it?
+// Returns true if a member has brought the address along from a group that no longer needs it.
 static bool has_brought(const struct planner *p, const struct ip_addr *addr)
 {
 	for (uint32_t i = 0; i < p->plan->n_wanted; i++)
@@ -235,7 +239,7 @@ static void plan_move(const struct planner *p, const struct vip_config *moved)
 	if (p->change->vip != nullptr)
 		return;
 	if (has_brought(p, &moved->vip)) {
-		p->change->refusal = propose(p, ATTEMPT_MOVE, moved);
+		p->change->refusal = propose_change(p, ATTEMPT_MOVE, moved);
 		p->change->donor = p->change->vip != nullptr ? sync_holder(p->sync, &moved->vip) : nullptr;
 		return;
 	}
@@ -255,7 +259,7 @@ static void plan_move(const struct planner *p, const struct vip_config *moved)
 	}
 	struct vip_config placed = *moved;
 	placed.vip = partners[n - 1]->vip->vip;
-	p->change->refusal = propose(p, ATTEMPT_SWAP, &placed);
+	p->change->refusal = propose_change(p, ATTEMPT_SWAP, &placed);
 }
 
 static void plan_update(const struct planner *p, const struct kube_mapped *m)
@@ -268,11 +272,11 @@ static void plan_update(const struct planner *p, const struct kube_mapped *m)
 	}
 	if (p->slot->refusals[ATTEMPT_PUT] != nullptr)
 		plan_backends(p, m->vip);
-	p->change->refusal = propose(p, ATTEMPT_PUT, m->vip);
+	p->change->refusal = propose_change(p, ATTEMPT_PUT, m->vip);
 }
 
-// For a VIP that is not published yet. It yields to a request only once, because the managers repeat their choice if
-// the command cannot reserve the address.
+// Returns true if a VIP that is not published yet must give up its address. It yields to another Service's request only
+// once, because the managers repeat their choice if the command cannot reserve the address.
 static bool must_give_back(const struct planner *p, const struct sync_claimants *claimants)
 {
 	const bool is_first_time = !ip_addr_equal(&p->slot->deleted_addr, &p->slot->vip->vip);
@@ -295,7 +299,7 @@ static void plan_family(const struct planner *p, const struct kube_mapped *m)
 			plan_place(p, ATTEMPT_PUT, m->vip);
 	} else if (!claimants.has_wanted && !sync_is_published(p->group, p->family) &&
 	           (m->vip == nullptr || must_give_back(p, &claimants))) {
-		p->change->refusal = p->change->stuck = propose(p, ATTEMPT_DELETE, present);
+		p->change->refusal = p->change->stuck = propose_change(p, ATTEMPT_DELETE, present);
 	} else if (m->vip != nullptr) {
 		plan_update(p, m);
 	}
@@ -307,7 +311,7 @@ bool sync_plan_init(struct sync_plan *p, struct kube_sync *s, const struct sync_
 	s->counters.reconciles++;
 	struct kube_mapped mapped[KUBE_FAMILIES] = {};
 	if (collect_members(s, g, p) && p->n_wanted + p->n_guests > 0) {
-		const struct kube_group in = describe(s, g, p->members, p->n_wanted + p->n_guests);
+		const struct kube_group in = describe_group(s, g, p->members, p->n_wanted + p->n_guests);
 		sync_has_memory(s, kube_map(&in, mapped) == 0);
 	}
 	for (enum kube_family f = 0; !s->is_broken && f < KUBE_FAMILIES; f++)

@@ -1,11 +1,12 @@
-// Commands and lookups. The managers refuse a command as a whole, so a refusal halves the batch, and counts only against a VIP that went alone.
+// Commands and lookups. The managers refuse a command as a whole, so a refusal halves the batch, and counts only
+// against a VIP that went alone.
 #include "common/base/reason.h"
 #include "common/model/pools/vip_name.h"
 #include "manager/clients/kubernetes/core/sync/plan.h"
 
 #define BATCH_BYTES (256u << 10) // in memory, so that a command stays below 1 MiB. A larger document goes alone
 #define UPDATES_IN_A_ROW 2
-#define LATE_COMMAND_US 10000000 // after which a list looks for what an unanswered command did
+#define LATE_COMMAND_US 10000000 // after this time, a list looks for the effects of an unanswered command
 
 static struct sync_group *first_of(const struct kube_sync *s, enum sync_stage stage)
 {
@@ -18,7 +19,7 @@ static bool is_update(const struct sync_slot *slot, enum sync_attempt attempt)
 	return slot->vip != nullptr && (attempt == ATTEMPT_PUT || attempt == ATTEMPT_BACKENDS);
 }
 
-// SYNC_STAGES: there is no change.
+// Returns the stage in which the change must wait, or SYNC_STAGES if there is no change.
 static enum sync_stage stage_of(const struct sync_group *g, enum kube_family f, const struct sync_change *c)
 {
 	if (c->vip == nullptr)
@@ -29,7 +30,8 @@ static enum sync_stage stage_of(const struct sync_group *g, enum kube_family f, 
 			return STAGE_UPDATE;
 		return is_retry ? STAGE_RETRY : STAGE_UPDATE_BULK;
 	}
-	// Somebody else may have taken the name or the address since the last list. The donor's lookup may fall into the batch before.
+	// Somebody else may have taken the name or the address since the last list. The donor's lookup may fall into the
+	// batch before.
 	if (!g->is_fresh || (c->donor != nullptr && (c->donor->is_unsure || c->donor->lookup + 1 < g->lookup)))
 		return STAGE_LOOKUP;
 	if (c->attempt == ATTEMPT_KEEP || c->attempt == ATTEMPT_RETURN)
@@ -68,8 +70,8 @@ static void note_full_pool(struct kube_sync *s, struct sync_slot *slot, const st
 	kube_pool_set_add(&s->full[kube_family_of(&vip->vip)], pool_index_of(s, vip));
 }
 
-// Lets a group learn from the refusals of those before it, so that many Services spill over in batches.
-// True: the plan is out of date.
+// Lets a group learn from the refusals of earlier groups, so that many Services spill over in batches. Returns true if
+// the plan is now out of date.
 static bool learn_full_pools(const struct kube_sync *s, struct sync_group *g, const struct sync_plan *plan)
 {
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
@@ -105,7 +107,7 @@ static void fill_lookup(struct kube_sync *s)
 	}
 }
 
-// NULL deletes.
+// Appends a change to the command. A `vip` of NULL deletes the VIP at `addr`.
 static void append_change(struct kube_sync *s, const struct ip_addr *addr, const struct vip_config *vip)
 {
 	struct change c = { .key = object_key_of_addr(OBJECT_VIP, addr), .is_delete = vip == nullptr };
@@ -186,7 +188,7 @@ static void fill_command(struct kube_sync *s, enum sync_stage stage)
 		sync_list_reserved(s, &s->sent.request);
 }
 
-// The first stage with work, or STAGE_SENT. Pods that never stop changing must not starve the later stages.
+// Returns the next stage with work, or STAGE_SENT. Pods that never stop changing must not starve the later stages.
 static enum sync_stage choose_stage(const struct kube_sync *s)
 {
 	enum sync_stage stage = STAGE_LOOKUP;
@@ -254,7 +256,8 @@ static bool waits_for_pool(const struct sync_group *g, const struct vip_config *
 	return strcmp(refusal->vip->pool, freed->pool) == 0 || kube_pool_set_has(&slot->full, pool_idx);
 }
 
-// A VIP that goes makes room for one other: in its pool, or else perhaps in a quota.
+// Retries one refused group at once, because a deleted VIP makes room for one other VIP: in its pool, or else perhaps
+// in a quota.
 static void hasten_retry(struct kube_sync *s, const struct vip_config *freed)
 {
 	struct sync_group *chosen = nullptr;
@@ -318,7 +321,7 @@ static void on_refused_alone(struct kube_sync *s, struct sync_item *item, const 
 	slot->refusals[item->attempt] = refusal;
 	s->counters.refusals++;
 	if (slot->vip != nullptr)
-		sync_group_need_lookup(s, item->group); // the cause may be that the VIP is not what we think
+		sync_group_need_lookup(s, item->group); // our copy of the VIP may be out of date
 }
 
 static void on_refused_batch(struct kube_sync *s)

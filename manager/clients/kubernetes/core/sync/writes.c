@@ -1,5 +1,5 @@
-// When Services are written: one write for each at a time, and the next only after the watch has brought a change or a
-// pause has ended.
+// Decides when Services are written. Each Service has one write at a time, and gets the next only after the watch has
+// brought a change or a pause has ended.
 #include "manager/clients/kubernetes/core/sync/status.h"
 
 #define NOTICE_DELAY_US 5000000 // for another load balancer to give the Service an address
@@ -37,7 +37,8 @@ void sync_writes_queue(struct kube_sync *s, struct sync_group *g, const struct s
 	}
 }
 
-// It adds no finalizer, so that the Service can be deleted during the outage.
+// Makes the write that reports an outage, and returns false if none is needed. The write adds no finalizer, so that the
+// Service can be deleted during the outage.
 static bool make_outage_write(const struct kube_sync *s, const struct sync_entry *e, struct kube_write *w)
 {
 	if (!e->is_wanted)

@@ -11,7 +11,7 @@ enum {
 	PAGE_RETRIES_MAX = 4,
 };
 
-// RFC 3986, section 2.1.
+// Appends a parameter, percent-encoded as in RFC 3986, section 2.1.
 static void append_escaped(struct kube_query *query, const char *name, const char *value)
 {
 	size_t n = strlen(query->text);
@@ -35,7 +35,8 @@ void kube_follower_ask(struct kube_follower *f, struct mono_time now, uint64_t d
 		append_escaped(ret_query, "resourceVersion", f->version);
 		return;
 	}
-	// A list without a version is consistent: it reflects all earlier writes. A server that keeps failing may only be slow.
+	// A list without a version is consistent: it reflects all earlier writes. A server that keeps failing may only
+	// be slow.
 	const uint32_t limit = f->step == KUBE_STEP_CHECK ? 1 : f->is_unpaged ? 0 : f->page_items;
 	*ret_query = (struct kube_query){ .timeout_ms = PAGE_TIMEOUT_MS,
 		                              .silence_s = f->n_failures % 4 == 3 ? PAGE_SILENCE_MAX_S : f->watch_s };
@@ -87,11 +88,11 @@ int kube_follower_on_page(struct kube_follower *f, const char *version, const ch
 
 int kube_follower_on_event(struct kube_follower *f, const char *version, struct error *err)
 {
-	const bool is_worth_storing = strcmp(version, f->version) != 0;
-	const int code = set_version(f, version, err);
-	if (code == 0 && is_worth_storing)
+	const bool is_new_version = strcmp(version, f->version) != 0;
+	TRY(set_version(f, version, err));
+	if (is_new_version)
 		kube_follower_on_watch_healthy(f);
-	return code;
+	return 0;
 }
 
 void kube_follower_on_watch_healthy(struct kube_follower *f)
