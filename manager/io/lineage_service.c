@@ -3,7 +3,7 @@
 #include <limits.h>
 #include <sys/param.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/input_file.h"
 #include "common/io/os/log.h"
@@ -56,35 +56,31 @@ struct log_position lineage_service_position(const struct server *s)
 
 // ---- the file ----
 
-static void read_file(const struct manager_config *config, struct lineage_service *l)
+static int read_lineage_file(const struct manager_config *config, struct lineage_service *l, struct error *err)
 {
 	char path[PATH_MAX];
-	struct error err = {};
 	struct message m;
-	char *bytes = nullptr;
+	SCOPED_MEMORY char *bytes = nullptr;
 	size_t n;
 	text_format(path, sizeof path, "%s/" LINEAGE_FILE, config->data_dir);
-	if (input_file_read(path, MESSAGE_MAX_BYTES, &bytes, &n, &err) == 0 &&
-	    message_decode((const uint8_t *)bytes, n, &m, &err) == 0) {
-		if (m.type == MESSAGE_CLUSTER_REPLY) {
-			l->lineage = m.cluster.lineage;
-			l->cluster_id = m.cluster.cluster_id;
-			l->last_manager = m.cluster.last_manager;
-		}
-		message_fini(&m);
+	TRY(input_file_read(path, MESSAGE_MAX_BYTES, &bytes, &n, err));
+	TRY(message_decode((const uint8_t *)bytes, n, &m, err));
+	if (m.type == MESSAGE_CLUSTER_REPLY) {
+		l->lineage = m.cluster.lineage;
+		l->cluster_id = m.cluster.cluster_id;
+		l->last_manager = m.cluster.last_manager;
 	}
-	memory_free(bytes);
-	if (err.code != 0)
-		log_warn("lineage-not-read", "text=\"%s\"", err.text);
+	message_fini(&m);
+	return 0;
 }
 
 // A write that fails is repeated with each tick.
-static void save(struct server *s)
+static void save_lineage(struct server *s)
 {
 	struct lineage_service *l = s->lineage;
 	struct message m = { .type = MESSAGE_CLUSTER_REPLY };
 	struct error err = {};
-	uint8_t *bytes;
+	SCOPED_MEMORY uint8_t *bytes = nullptr;
 	size_t n;
 	m.cluster.lineage = l->lineage;
 	m.cluster.cluster_id = l->cluster_id;
@@ -93,7 +89,6 @@ static void save(struct server *s)
 	if (message_encode(&m, &bytes, &n) != 0)
 		return;
 	l->is_dirty = data_dir_write(s->config.data_dir, LINEAGE_FILE, &(struct iovec){ bytes, n }, 1, &err) != 0;
-	memory_free(bytes);
 	if (l->is_dirty && !l->has_failed)
 		log_warn("lineage-not-saved", "text=\"%s\"", err.text);
 	l->has_failed = l->is_dirty;
@@ -113,7 +108,7 @@ void lineage_service_set(struct server *s, const struct lineage *next)
 	if (lineage_equal(next, &s->lineage->lineage))
 		return;
 	s->lineage->lineage = *next;
-	save(s);
+	save_lineage(s);
 }
 
 static void raise_reset_term(struct lineage *l, uint64_t other_term)
@@ -127,7 +122,7 @@ static void raise_reset_term(struct lineage *l, uint64_t other_term)
 void lineage_service_reset(struct server *s, uint64_t other_term)
 {
 	raise_reset_term(&s->lineage->lineage, other_term);
-	save(s);
+	save_lineage(s);
 }
 
 // Each start applies the log again, so the version tells whether the restore is new.
@@ -150,7 +145,7 @@ void lineage_service_on_adopted(const struct lineage *former, void *server)
 	}
 	l->cluster_id = state->store.cluster.cluster_id;
 	l->last_manager = state->last_manager;
-	save(s);
+	save_lineage(s);
 }
 
 static void follow_state(struct server *s)
@@ -172,7 +167,7 @@ static void tick(struct server *s)
 {
 	follow_state(s);
 	if (s->lineage->is_dirty)
-		save(s);
+		save_lineage(s);
 }
 
 // A manager that joins and is lost within one tick must be remembered, too.
@@ -191,10 +186,12 @@ void lineage_service_note_joining(struct server *s)
 		tick(s);
 }
 
-static void load(const struct manager_config *config, struct lineage_service *l)
+static void load_lineage(const struct manager_config *config, struct lineage_service *l)
 {
 	if (data_dir_has_note(config->data_dir, LINEAGE_FILE)) {
-		read_file(config, l);
+		struct error err = {};
+		if (read_lineage_file(config, l, &err) != 0)
+			log_warn("lineage-not-read", "text=\"%s\"", err.text);
 		return;
 	}
 	// Without the file, only the configuration names the managers that were removed.
@@ -205,13 +202,13 @@ static void load(const struct manager_config *config, struct lineage_service *l)
 struct lineage lineage_service_load(const struct manager_config *config)
 {
 	struct lineage_service l = {};
-	load(config, &l);
+	load_lineage(config, &l);
 	return l.lineage;
 }
 
 static int init(struct server *s)
 {
-	load(&s->config, s->lineage);
+	load_lineage(&s->config, s->lineage);
 	return 0;
 }
 
@@ -226,7 +223,7 @@ static void start(struct server *s)
 		raise_reset_term(l, 0);
 	remember_members(s, l);
 	follow_state(s);
-	save(s);
+	save_lineage(s);
 	if (!s->lineage->is_dirty)
 		(void)!data_dir_forget(s->config.data_dir, WENT_ALONE_NOTE, &(struct error){});
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/program.h"
 #include "common/tls/trusted_time.h"
 #include "manager/core/lineage/lineage_rules.h"
@@ -59,7 +60,7 @@ static void on_reply(const struct conn *c, const struct cluster_reply *reply, vo
 
 // ---- answering ----
 
-static void describe(const struct lobby_run *run, struct conn *c, uint64_t request_id)
+static void send_description(const struct lobby_run *run, struct conn *c, uint64_t request_id)
 {
 	const struct lobby *l = run->lobby;
 	struct message m = { .type = MESSAGE_CLUSTER_REPLY, .request_id = request_id };
@@ -98,7 +99,7 @@ static void on_request(struct conn *c, struct message *m, void *user)
 	struct lobby *l = run->lobby;
 	const bool is_from_manager = conn_certificate(c)->identity.role == IDENTITY_MANAGER;
 	if (m->type == MESSAGE_CLUSTER_REQUEST && !(is_from_manager && l->is_apart)) {
-		describe(run, c, m->request_id);
+		send_description(run, c, m->request_id);
 	} else if (m->type == MESSAGE_REPAIR_REQUEST) {
 		take_repair(l, c, m);
 	} else {
@@ -106,7 +107,7 @@ static void on_request(struct conn *c, struct message *m, void *user)
 		memcpy(redirect.leader, run->leader, sizeof redirect.leader);
 		(void)conn_send(c, &redirect);
 	}
-	// This comes last, so that a leader hears of the one that was here before it.
+	// This comes last, so that a leader hears of the leader that was here before it.
 	if (m->type == MESSAGE_CLUSTER_REQUEST && is_from_manager)
 		learn_from(run, &m->sender);
 }
@@ -197,10 +198,8 @@ int lobby_run(struct lobby *l, uv_loop_t *loop, const bool *is_stopping, struct 
 		.on_accept = on_accept,
 		.user = &run,
 	};
-	int code = conn_listener_create(loop, &config, &listener, err);
-	if (code != 0)
-		return code;
-	code = ask_and_wait(&run, loop, is_stopping, err);
+	TRY(conn_listener_create(loop, &config, &listener, err));
+	const int code = ask_and_wait(&run, loop, is_stopping, err);
 	conn_listener_destroy(listener);
 	close_requesters(&run);
 	return code;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/raft/replica_parts.h"
 
 struct boot_record {
@@ -21,7 +22,7 @@ void boot_log_fini(struct replica *r)
 	}
 }
 
-// False: there is no room.
+// Puts a copy of the buffer at the front of the log. Returns false if there is no room.
 static bool prepend_record(struct boot_log *log, raft_index index, const struct raft_buffer *buf)
 {
 	log->n_bytes += buf->len;
@@ -96,8 +97,7 @@ static int replay_record(struct boot_record *record, const struct replica_machin
 
 int replica_replay_boot_log(const struct replica *r, const struct replica_machine *machine, struct error *err)
 {
-	int code = 0;
-	for (struct boot_record *record = r->boot_log.first; code == 0 && record != nullptr; record = record->next)
-		code = replay_record(record, machine, err);
-	return code;
+	for (struct boot_record *record = r->boot_log.first; record != nullptr; record = record->next)
+		TRY(replay_record(record, machine, err));
+	return 0;
 }

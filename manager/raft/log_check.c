@@ -22,6 +22,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/os/log.h"
+#include "common/io/os/scoped.h"
 #include "manager/raft/padded.h"
 
 #define CLOSED_NAME "%016llu-%016llu"
@@ -61,9 +62,15 @@ struct log_check {
 	const char *empty; // an open segment of 0 bytes
 };
 
+static void log_check_fini(struct log_check *c)
+{
+	memory_free(c->bytes);
+	memory_free(c->files);
+}
+
 // ---- reading ----
 
-static bool matches(const char *name, const char *format, unsigned long long *ret_a, unsigned long long *ret_b)
+static bool scan_name(const char *name, const char *format, unsigned long long *ret_a, unsigned long long *ret_b)
 {
 	int n = 0;
 	return sscanf(name, format, ret_a, ret_b, &n) == 2 && n > 0 && name[n] == '\0';
@@ -74,14 +81,14 @@ static struct log_file identify_file(const char *name)
 	struct log_file f = { .kind = FILE_OTHER };
 	uint64_t counter;
 	text_copy(f.name, sizeof f.name, name);
-	if (matches(name, "corrupt-%*u-%llu-%llu%n", &f.order, &f.last)) {
+	if (scan_name(name, "corrupt-%*u-%llu-%llu%n", &f.order, &f.last)) {
 		f.kind = FILE_CORRUPT;
 	} else if (strcmp(name, "metadata1") == 0 || strcmp(name, "metadata2") == 0) {
 		f.kind = FILE_METADATA;
-	} else if (matches(name, "snapshot-%*u-%llu-%llu%n", &f.last, &f.order)) {
+	} else if (scan_name(name, "snapshot-%*u-%llu-%llu%n", &f.last, &f.order)) {
 		f.kind = FILE_SNAPSHOT;
 		f.order = ~f.last; // the newest first
-	} else if (matches(name, "%llu-%llu%n", &f.order, &f.last)) {
+	} else if (scan_name(name, "%llu-%llu%n", &f.order, &f.last)) {
 		f.kind = FILE_CLOSED;
 	} else if (strncmp(name, "open-", 5) == 0 && text_parse_u64(name + 5, 0, UINT64_MAX, &counter)) {
 		f.kind = FILE_OPEN;
@@ -117,10 +124,13 @@ static int list_files(struct log_check *c, DIR *dir)
 	return 0;
 }
 
-static int read_bytes(struct log_check *c, int fd)
+// Reads a file into c->bytes. Refuses symbolic links, through which the library would write if root runs the manager in
+// another user's directory.
+static int read_log_file(struct log_check *c, const char *name)
 {
+	SCOPED_FD const int fd = openat(c->dir_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
 	struct stat file;
-	if (fstat(fd, &file) != 0)
+	if (fd < 0 || fstat(fd, &file) != 0)
 		return errno;
 	memory_free(c->bytes);
 	c->bytes = memory_array((size_t)file.st_size + 1, 1);
@@ -130,17 +140,6 @@ static int read_bytes(struct log_check *c, int fd)
 	for (c->n_bytes = 0; (n = read(fd, c->bytes + c->n_bytes, (size_t)file.st_size - c->n_bytes)) > 0;)
 		c->n_bytes += (size_t)n;
 	return n < 0 ? errno : 0;
-}
-
-// It refuses links, through which the library would write if root runs the manager in another user's directory.
-static int read_file(struct log_check *c, const char *name)
-{
-	const int fd = openat(c->dir_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-	if (fd < 0)
-		return errno;
-	const int cause = read_bytes(c, fd);
-	close(fd);
-	return cause;
 }
 
 static uint64_t word_at(const struct log_check *c, size_t at)
@@ -175,7 +174,7 @@ static bool has_checksum(const struct log_check *c, size_t checksum_at, size_t f
 
 enum batch_state { BATCH_WHOLE, BATCH_CUT, BATCH_INVALID };
 
-// Moves *at behind the batch, and counts its entries, if it is whole.
+// If the batch at *at is whole, moves *at past it and adds its entries to *n_entries.
 static enum batch_state pass_batch(const struct log_check *c, size_t *at, uint64_t *n_entries)
 {
 	const size_t header = *at + WORD;
@@ -265,7 +264,7 @@ static int check_snapshot(struct log_check *c, struct log_file *f)
 	size_t n;
 	const bool has_state = padded_decode(&(struct raft_buffer){ c->bytes, c->n_bytes }, &state, &n);
 	text_format(meta, sizeof meta, "%s.meta", f->name);
-	const int cause = read_file(c, meta);
+	const int cause = read_log_file(c, meta);
 	if (cause != 0)
 		return cause == ENOENT ? 0 : cause;
 	const bool has_members = c->n_bytes > METADATA_BYTES && word_at(c, 0) == DISK_FORMAT &&
@@ -345,7 +344,7 @@ static int check_file(struct log_check *c, struct log_file *f)
 {
 	if (f->kind == FILE_OTHER || (f->kind == FILE_SNAPSHOT && c->snapshot_index != 0))
 		return 0;
-	const int cause = read_file(c, f->name);
+	const int cause = read_log_file(c, f->name);
 	if (cause != 0)
 		return cause;
 	f->is_blank = is_zero_from(c, 0);
@@ -432,18 +431,13 @@ static int check_files(struct log_check *c, const char *data_dir, unsigned long 
 
 int log_check_run(const char *data_dir, uint64_t replica_id, bool accepts_loss, struct error *err)
 {
-	DIR *dir = opendir(data_dir);
+	SCOPED_PTR(closedir) DIR *dir = opendir(data_dir);
 	if (dir == nullptr)
 		return set_file_error(data_dir, "", errno, err);
-	struct log_check c = { .dir_fd = dirfd(dir) };
+	SCOPED(log_check_fini) struct log_check c = { .dir_fd = dirfd(dir) };
 	fill_crc_table(c.crc_table);
-	int code = list_files(&c, dir);
-	if (code != 0)
-		code = set_file_error(data_dir, "", code, err);
-	else
-		code = check_files(&c, data_dir, replica_id, accepts_loss, err);
-	memory_free(c.bytes);
-	memory_free(c.files);
-	closedir(dir);
-	return code;
+	const int cause = list_files(&c, dir);
+	if (cause != 0)
+		return set_file_error(data_dir, "", cause, err);
+	return check_files(&c, data_dir, replica_id, accepts_loss, err);
 }

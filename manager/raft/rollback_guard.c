@@ -64,7 +64,8 @@ static bool is_stored(const struct replica *r, const struct raft_append_entries 
 	return m->prev_log_index + m->n_entries <= r->raft.last_stored;
 }
 
-// Would this leader be the only voter after a crash? The promotion of a second one may not be on its disk yet.
+// Returns true if this leader would be the only voter after a crash. The promotion of a second voter may not be on its
+// disk yet.
 static bool may_restart_alone(const struct replica *r)
 {
 	const struct raft_configuration *c = &r->raft.configuration;
@@ -117,7 +118,8 @@ void rollback_guard_flush(struct replica *r)
 
 // ---- standby ----
 
-// The library commits only on a leader's word, so this is a heartbeat in the voter's name.
+// Lets a standby without a leader commit its whole log. The library commits only when a leader says so, so this passes
+// it a heartbeat in the voter's name.
 static void commit_whole_log(struct replica *r)
 {
 	const struct raft_server *voter = find_lone_voter(r);
@@ -149,8 +151,9 @@ static bool has_regressed(const struct replica *r, const struct raft_message *m)
 	return raft_match_index(&r->raft, m->server_id, &match) == 0 && result->last_log_index < match;
 }
 
-// The library would abort on such a refusal, so it only gets a sign of life. A higher term makes it step down, and
-// the next leader knows nothing of the lost acknowledgements.
+// Handles the refusal of a follower that has lost acknowledged entries. The library would abort on it, so it gets only
+// a sign of life. If the refusals go on, a higher term makes the leader step down, and the next leader knows nothing of
+// the lost acknowledgements.
 static void screen_result(struct replica *r, struct raft_message *m)
 {
 	struct rollback_guard *g = &r->rollback_guard;
@@ -185,8 +188,9 @@ static bool differs_from_committed(const struct replica *r, raft_index index, ra
 	return own != 0 && own != term;
 }
 
-// One of three voters has lost an entry, and has formed a majority with the one that never had it. The library would
-// abort on such a message, or replace an entry that the machine has applied.
+// Returns true if the message contradicts a committed entry. That happens if one of three voters has lost an entry, and
+// has formed a majority with the voter that never had it. The library would abort on such a message, or replace an
+// entry that the machine has applied.
 static bool contradicts_log(const struct replica *r, const struct raft_message *m)
 {
 	const struct raft_append_entries *a = &m->append_entries;

@@ -1,13 +1,15 @@
-// What the library (0.22.1) gets wrong about snapshots on their way to another replica, put right between it and its network.
+// Works around the library's (0.22.1) faults in sending snapshots to another replica, between it and its network.
 //
-//   leader    takes a follower that is silent for a moment for gone, and sends the whole snapshot again. But a follower says nothing while
-//             the snapshot is on its way, since all else waits behind it. As long as its connection lives, the leader hears of it here.
-//             It also sends heartbeats while it reads the snapshot, and reads it once more for each that the follower refuses. Here such a
-//             refusal is only a sign of life until the snapshot has left.
-//   follower  follows a NULL pointer when the snapshot comes while it writes one of its own. It gets it here when that is written, and
-//             until then no entries, which it would refuse, so that the leader sent the snapshot again.
-//             Nor does it free a snapshot that comes while it stores another one, which takes long on a slow or full disk. It is dropped
-//             here: the leader hears afterwards how far this replica has come.
+//   leader    The library takes a follower that is silent for a moment for gone, and sends the whole snapshot again.
+//             But a follower is silent while the snapshot is on its way, since all other messages wait behind it. So
+//             this file sends signs of life in the follower's name as long as its connection lives.
+//             The library also sends heartbeats while it reads the snapshot, and reads it once more for each heartbeat
+//             that the follower refuses. Until the snapshot has left, such a refusal becomes a mere sign of life.
+//   follower  The library follows a NULL pointer if a snapshot comes while it writes its own. So the snapshot waits
+//             here until that write ends. Meanwhile the library gets no entries either: it would refuse them, and the
+//             leader would send the snapshot again.
+//             The library also leaks a snapshot that comes while it stores another, which takes long on a slow or full
+//             disk. This file drops such a snapshot, and the leader hears afterwards how far this replica has come.
 //
 // Full: one snapshot waits; a newer one takes its place.
 #include <string.h>
@@ -46,8 +48,8 @@ static void keep_waiting(struct replica *r, const struct raft_message *m)
 	g->waiting.server_address = g->waiting_from;
 }
 
-// Is it to come later, or not at all?
-static bool intercept(struct replica *r, struct raft_message *m)
+// Returns true if the library must not get the message now. The message is then kept for later, or freed.
+static bool intercept_message(struct replica *r, struct raft_message *m)
 {
 	struct snapshot_guard *g = &r->snapshot_guard;
 	if (m->type == RAFT_INSTALL_SNAPSHOT && r->raft.legacy.snapshot_taking) {
@@ -160,7 +162,7 @@ static int send_message(struct raft_io *io, struct raft_io_send *request, const 
 	return status;
 }
 
-// Does the follower lack what a snapshot that has not left yet may bring it?
+// Returns true if the follower refuses for lack of entries, and a snapshot that may bring them has not left yet.
 static bool is_early_refusal(const struct replica *r, const struct raft_message *m)
 {
 	if (m->type != RAFT_APPEND_ENTRIES_RESULT || m->append_entries_result.rejected == 0 ||
@@ -185,11 +187,11 @@ static void on_message(struct raft_io *io, struct raft_message *m)
 		m->append_entries_result.rejected = m->append_entries_result.last_log_index = 0;
 	else if (m->type == RAFT_APPEND_ENTRIES_RESULT && receiver != nullptr)
 		receiver->id = 0; // it speaks for itself again
-	if (!intercept(r, m))
+	if (!intercept_message(r, m))
 		g->on_message(io, m);
 }
 
-// In the name of a follower: it is there, and has nothing to say of its log.
+// Passes the library a sign of life in a follower's name, which says nothing about that follower's log.
 static void speak_for(struct replica *r, const struct snapshot_receiver *receiver)
 {
 	char address[] = "";

@@ -1,11 +1,11 @@
-// Encodes, checks and decodes snapshots on another thread. The library (0.22.1) calls even its `snapshot_async` on the loop's thread, but it
-// waits for its disk as long as that takes. So the work stands between the library and the disk:
+// Encodes, checks and decodes snapshots on another thread. The library (0.22.1) calls even its `snapshot_async` on the
+// loop's thread, but it waits for its disk as long as that takes. So the work stands between the library and the disk:
 //
 //   this replica's   freeze --thread: encode, read back--> thaw --> disk
 //   the leader's     shed   --thread: load--> disk --> restore
 //
-// A snapshot that cannot be read never reaches the disk. If it is this replica's, the log stays. If it is the leader's, this replica ends,
-// and has all that it had.
+// A snapshot that cannot be read never reaches the disk. If it is this replica's, the log stays. If it is the leader's,
+// this replica exits, and keeps all its data.
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
@@ -13,34 +13,34 @@
 
 #define FAILURE_PAUSE_MS 60000 // each try takes as long as a snapshot
 
-static int check(const struct replica_machine *m, const uint8_t *bytes, size_t n, struct error *err)
+static int check_snapshot(const struct replica_machine *m, const uint8_t *bytes, size_t n, struct error *err)
 {
 	return m->check_snapshot == nullptr ? 0 : m->check_snapshot(bytes, n, err, m->user);
 }
 
-static int encode(const struct replica_machine *m, struct snapshot_work *w)
+static int encode_snapshot(const struct replica_machine *m, struct snapshot_work *w)
 {
 	if (m->snapshot(&w->bytes, &w->n_bytes, m->user) != 0)
 		return error_set(&w->err, ERR_NO_MEMORY, "out of memory");
 	padded_wrap(w->bytes, w->n_bytes, &w->length, w->bufs);
-	return check(m, w->bytes, w->n_bytes, &w->err);
+	return check_snapshot(m, w->bytes, w->n_bytes, &w->err);
 }
 
-static int load(const struct replica_machine *m, struct snapshot_work *w)
+static int load_snapshot(const struct replica_machine *m, struct snapshot_work *w)
 {
 	const uint8_t *bytes;
 	size_t n;
 	if (!padded_decode(&w->received, &bytes, &n))
 		return error_set(&w->err, ERR_MALFORMED, "a snapshot in an unknown format");
-	return m->load != nullptr ? m->load(bytes, n, &w->err, m->user) : check(m, bytes, n, &w->err);
+	return m->load != nullptr ? m->load(bytes, n, &w->err, m->user) : check_snapshot(m, bytes, n, &w->err);
 }
 
-static void run(uv_work_t *work)
+static void run_snapshot_work(uv_work_t *work)
 {
 	struct replica *r = work->data;
 	struct snapshot_work *w = &r->snapshot_work;
 	const uint64_t begin_ns = uv_hrtime();
-	w->err.code = (enum error_code)(w->trailing != 0 ? encode(&r->machine, w) : load(&r->machine, w));
+	w->err.code = (enum error_code)(w->trailing != 0 ? encode_snapshot(&r->machine, w) : load_snapshot(&r->machine, w));
 	w->took_us = (uv_hrtime() - begin_ns) / 1000;
 }
 
@@ -67,7 +67,7 @@ static void give_up(struct replica *r)
 		r->machine.on_bad_snapshot(&w->err, r->machine.user);
 }
 
-static void store(struct replica *r)
+static void store_snapshot(struct replica *r)
 {
 	struct snapshot_work *w = &r->snapshot_work;
 	if (w->err.code == 0 && w->snapshot_put(&r->io, w->trailing, w->request, w->snapshot, w->on_done) != 0)
@@ -88,7 +88,7 @@ static void deliver_end(struct replica *r, struct delivery *d)
 	if (w->trailing != 0 && r->machine.thaw != nullptr)
 		r->machine.thaw(r->machine.user);
 	if (!r->is_stopping)
-		store(r);
+		store_snapshot(r);
 	else if (w->trailing != 0)
 		snapshot_work_free_bytes(r);
 	else
@@ -107,11 +107,11 @@ static void deliver_start(struct replica *r, struct delivery *d)
 	struct snapshot_work *w = &r->snapshot_work;
 	if (w->trailing == 0 && r->machine.shed != nullptr)
 		r->machine.shed(r->machine.user);
-	CHECK(uv_queue_work(r->loop, &w->work, run, on_ran) == 0);
+	CHECK(uv_queue_work(r->loop, &w->work, run_snapshot_work, on_ran) == 0);
 }
 
-static int put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
-               const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb on_done)
+static int put_snapshot(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
+                        const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb on_done)
 {
 	struct replica *r = ((struct raft *)io->data)->data;
 	struct snapshot_work *w = &r->snapshot_work;
@@ -141,5 +141,5 @@ void snapshot_work_install(struct replica *r)
 {
 	r->snapshot_work.work.data = r;
 	r->snapshot_work.snapshot_put = r->io.snapshot_put;
-	r->io.snapshot_put = put;
+	r->io.snapshot_put = put_snapshot;
 }

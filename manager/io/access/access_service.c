@@ -28,7 +28,8 @@ static const struct store *store_of(const struct peer *p)
 	return &server_readable_state(p->server)->store;
 }
 
-// NULL: it has shown a certificate. The peer's guard has just checked the expiry.
+// Returns the peer's access token, or NULL if the peer has shown a certificate. The peer's guard has just checked the
+// expiry.
 static const struct access_token *token_of(const struct peer *p)
 {
 	return access_lookup(store_of(p), p->caller.token, 0);
@@ -67,7 +68,7 @@ static void describe_rights(const struct peer *p, struct access_reply *reply)
 	reply->verbs = is_read_only(p) ? g->verbs & GRANT_READ : g->verbs;
 }
 
-// The tokens are copies, and lose their hashes here.
+// Erases the hashes of the reply's tokens, which must be copies, and sends the reply.
 static void send_reply(struct peer *p, uint64_t request_id, struct access_reply reply)
 {
 	for (uint32_t i = 0; i < reply.n_tokens; i++) {
@@ -209,19 +210,19 @@ static int change_token(struct peer *p, const struct message *m, struct error *e
 {
 	const struct access_request *r = &m->access_request;
 	const uint64_t request_id = m->request_id;
-	struct state_command command = {};
+	SCOPED(state_command_fini) struct state_command command = {};
 	struct change_list *changes = &command.changes;
-	int code = draft_change(p, m, changes, err);
+	const int code = draft_change(p, m, changes, err);
 	if (code != 0) {
 		audit_service_peer_refusal(p, object_type_of(OBJECT_ACCESS)->name, err);
-	} else if (r->is_dry_run) {
-		send_token(p, request_id, r->step == ACCESS_REVOKE ? nullptr : changes->items[changes->n - 1].access);
-	} else {
-		share_charge(&p->account->tat, server_now(), p->who.role != IDENTITY_OPERATOR ? WRITE_COST_US : 0);
-		code = commands_propose(p, request_id, changes, &command.ops, &command.terms, commands_answer, err);
+		return code;
 	}
-	change_list_fini(changes);
-	return code;
+	if (r->is_dry_run) {
+		send_token(p, request_id, r->step == ACCESS_REVOKE ? nullptr : changes->items[changes->n - 1].access);
+		return 0;
+	}
+	share_charge(&p->account->tat, server_now(), p->who.role != IDENTITY_OPERATOR ? WRITE_COST_US : 0);
+	return commands_propose(p, request_id, changes, &command.ops, &command.terms, commands_answer, err);
 }
 
 void access_service_on_request(struct peer *p, struct message *m)
@@ -243,7 +244,7 @@ static void on_swept(const struct error *err, uint64_t version, void *user)
 	((struct access_service *)user)->is_sweeping = false;
 }
 
-static void sweep(struct server *s)
+static void sweep_expired_tokens(struct server *s)
 {
 	struct state_command command = {};
 	struct error err = {};
@@ -262,4 +263,4 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 	snat_stats_put(counters, n, "access_throttled", s->shares->n_throttled);
 }
 
-const struct service access_service_hooks = { SERVICE_STATE(access), .second = sweep, .fill = fill };
+const struct service access_service_hooks = { SERVICE_STATE(access), .second = sweep_expired_tokens, .fill = fill };

@@ -1,5 +1,6 @@
 #include "manager/io/health/traffic_service.h"
 
+#include "common/base/scope.h"
 #include "manager/core/health/traffic_evaluator.h"
 #include "manager/core/queries/vip_grade_counts.h"
 #include "manager/io/peers/commands.h"
@@ -18,17 +19,17 @@ struct traffic_service {
 	uint64_t n_dropped;
 };
 
-static void begin(struct server *s)
+static void recall_findings(struct server *s)
 {
 	traffic_evaluator_recall(&s->traffic->judge, &s->machine.state.events, server_now(), server_clock_ms());
 }
 
-static void end(struct server *s)
+static void reset_evaluator(struct server *s)
 {
 	traffic_judge_fini(&s->traffic->judge);
 }
 
-static void take(struct node *node, const struct traffic_failures *report)
+static void evaluate_report(struct node *node, const struct traffic_failures *report)
 {
 	struct server *s = node->server;
 	const struct failure_origin from = { .name = node->name, .is_mux = node->role == ROLE_MUX };
@@ -39,7 +40,7 @@ static void take(struct node *node, const struct traffic_failures *report)
 // A node without failures sends no report on a new connection.
 static void on_subscribe(struct node *node)
 {
-	take(node, &(struct traffic_failures){});
+	evaluate_report(node, &(struct traffic_failures){});
 }
 
 static void on_status(struct node *node, const struct node_status *status)
@@ -47,7 +48,7 @@ static void on_status(struct node *node, const struct node_status *status)
 	if (!status->failures.is_known)
 		return;
 	node->server->traffic->n_reports++;
-	take(node, &status->failures);
+	evaluate_report(node, &status->failures);
 }
 
 static struct outlier_facts facts_of(const struct server *s)
@@ -83,13 +84,12 @@ void traffic_service_on_sample(struct node *node, struct message *m)
 
 static void tick(struct server *s)
 {
-	struct event_list events = {};
 	if (!server_is_serving(s))
 		return;
+	SCOPED(event_list_fini) struct event_list events = {};
 	traffic_judge_step(&s->traffic->judge, &s->machine.state.store, server_now(), server_clock_ms(), &events);
 	for (uint32_t i = 0; i < events.n; i++)
 		event_service_add(s, &events.items[i]);
-	event_list_fini(&events);
 	const struct outlier_facts facts = facts_of(s);
 	outliers_step(&s->traffic->judge.outliers, &facts, &s->traffic->actions);
 	carry_out_actions(s);
@@ -98,7 +98,7 @@ static void tick(struct server *s)
 void traffic_service_answer(struct peer *p, struct message *request)
 {
 	const struct sight sight = peer_sight(p);
-	struct message reply = { .type = MESSAGE_FINDINGS_REPLY, .request_id = request->request_id };
+	SCOPED(message_fini) struct message reply = { .type = MESSAGE_FINDINGS_REPLY, .request_id = request->request_id };
 	const struct traffic_judge *judge = &p->server->traffic->judge;
 	const int code = request->findings_request.wants_census && !p->reads_copy
 	                     ? vip_grade_counts_collect(&p->server->machine.state, &sight, judge, &reply.findings)
@@ -107,7 +107,6 @@ void traffic_service_answer(struct peer *p, struct message *request)
 		(void)server_send(p, &reply);
 	else
 		server_send_error(p, request->request_id, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
-	message_fini(&reply);
 }
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
@@ -120,6 +119,6 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 }
 
 const struct service traffic_service_hooks = {
-	SERVICE_STATE(traffic),  .begin = begin,           .end = end, .fini = end, .tick = tick, .fill = fill,
-	.node_up = on_subscribe, .node_status = on_status,
+	SERVICE_STATE(traffic), .begin = recall_findings, .end = reset_evaluator,   .fini = reset_evaluator, .tick = tick,
+	.fill = fill,           .node_up = on_subscribe,  .node_status = on_status,
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "common/tls/pki.h"
 #include "common/tls/token_text.h"
@@ -32,7 +33,7 @@ static int check_issuer(const struct server *s, struct error *err)
 	return 0;
 }
 
-// The issuer's key can assume any identity, so only whoever writes a manager's configuration can let it leave the machine.
+// The issuer's key can assume any identity, so it leaves the machine only if the manager's configuration allows that.
 static uint32_t offered_roles(const struct server *s)
 {
 	return s->config.shares_issuer ? JOIN_USUAL_ROLES : JOIN_USUAL_ROLES & ~(1u << JOIN_MANAGER);
@@ -65,8 +66,8 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 		char root[FINGERPRINT_BYTES] = "";
 		if (c->key.kind != OBJECT_TOKEN || c->is_delete || c->token->is_revoked)
 			continue;
-		if (check_issuer(p->server, err) != 0 || check_offered(p->server, c->token->roles, err) != 0)
-			return err->code;
+		TRY(check_issuer(p->server, err));
+		TRY(check_offered(p->server, c->token->roles, err));
 		if (c->token->roles == 0)
 			c->token->roles = offered_roles(p->server);
 		if (!credentials_find_root(p->server->credentials, root))
@@ -78,7 +79,8 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 	return 0;
 }
 
-// A machine learns the tenant from its preview, so only there may its name lack it.
+// Applies the token's tenant to the join. A machine learns the tenant from its preview, so only a preview may give a
+// name without the tenant.
 static void take_tenant(struct application *a, const char *tenant)
 {
 	const struct join_request *r = &a->request.join_request;
@@ -138,30 +140,27 @@ static int check_gateway(const struct server *s, const struct ip_addr *addr, str
 	return error_set(err, ERR_CONFLICT, "address: %s is the gateway of other nodes", IP_ADDR_TEXT(addr));
 }
 
-// Finds out what the state machine would decide now.
-static int rehearse(struct server *s, struct application *a, struct error *err)
+// Finds out how the state machine would decide on the join now.
+static int rehearse_join(struct server *s, struct application *a, struct error *err)
 {
 	const struct cluster_state *state = &s->machine.state;
 	const uint64_t now_ms = server_state_ms(s);
 	struct join_reply *reply = &a->reply.join_reply;
-	struct change_list changes = {};
+	SCOPED(change_list_fini) struct change_list changes = {};
 	if (join_append(&changes, &a->join) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	int code = rules_expand_join(state, &changes, now_ms, &reply->roles, err);
-	for (uint32_t i = 0; code == 0 && i < changes.n; i++)
-		code = manager_addresses_check(&state->store, &changes.items[i], err);
-	if (code == 0)
-		code = check_gateway(s, &a->join.machine.addr, err);
-	if (code == 0)
-		code = check_gateway(s, &a->join.machine.addr6, err);
+	TRY(rules_expand_join(state, &changes, now_ms, &reply->roles, err));
+	for (uint32_t i = 0; i < changes.n; i++)
+		TRY(manager_addresses_check(&state->store, &changes.items[i], err));
+	TRY(check_gateway(s, &a->join.machine.addr, err));
+	TRY(check_gateway(s, &a->join.machine.addr6, err));
 	a->join.roles = reply->roles;
 	a->join.manager_id = reply->manager_id =
 		join_roles_have(reply->roles, JOIN_MANAGER) ? changes.items[0].join->manager_id : 0;
-	change_list_fini(&changes);
-	return code;
+	return 0;
 }
 
-static int sign(const struct server *s, struct application *a, enum join_role role, struct error *err)
+static int sign_for_role(const struct server *s, struct application *a, enum join_role role, struct error *err)
 {
 	const char *request = a->request.join_request.requests[role];
 	const struct identity who = join_identity(&a->join, role);
@@ -191,8 +190,8 @@ int application_sign_tenant(const struct server *s, const char *tenant, const ch
 	const uint64_t now_s = server_clock_ms() / 1000;
 	if (now_s < first_s)
 		return error_set(err, ERR_UNAVAILABLE, "tenant/%s was revoked a moment ago; try again", tenant);
-	const int code = check_issuer(s, err);
-	return code != 0 ? code : issuer_sign(&s->config.issuer, &who, request, now_s, first_s, ret_chain, err);
+	TRY(check_issuer(s, err));
+	return issuer_sign(&s->config.issuer, &who, request, now_s, first_s, ret_chain, err);
 }
 
 int application_list_managers(const struct store *store, struct join_reply *reply, struct error *err)
@@ -210,23 +209,25 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 	const struct store *store = &s->machine.state.store;
 	struct join_reply *reply = &a->reply.join_reply;
 	a->reply = (struct message){ .type = MESSAGE_JOIN_REPLY, .request_id = a->request.request_id, .join_reply = {} };
-	if (check_secret(store, a, err) != 0 || check_issuer(s, err) != 0 || take_proofs(store, a, shown, err) != 0)
-		return err->code;
+	TRY(check_secret(store, a, err));
+	TRY(check_issuer(s, err));
+	TRY(take_proofs(store, a, shown, err));
 	if (a->join.is_member && a->request.join_request.is_preview && a->request.join_request.roles == 0)
 		a->join.roles = join_rules_missing_roles(store, &a->join);
-	if (a->join.roles != 0 && (rehearse(s, a, err) != 0 || check_offered(s, a->join.roles, err) != 0))
-		return err->code;
+	if (a->join.roles != 0) {
+		TRY(rehearse_join(s, a, err));
+		TRY(check_offered(s, a->join.roles, err));
+	}
 	reply->schema = store->schema;
 	if (a->request.join_request.is_preview)
 		return application_list_managers(store, reply, err);
-	// The command names the certificates, and a broken issuer must cost no use.
+	// Signing comes first, because the command names the certificates, and a broken issuer must not use up the token.
 	for (unsigned role = 0; role < JOIN_ROLES; role++)
-		if (join_roles_have(a->join.roles, role) && sign(s, a, role, err) != 0)
-			return err->code;
-	if (a->join.roles == JOIN_AS_TENANT &&
-	    application_sign_tenant(s, a->join.tenant, a->request.join_request.tenant_request, &reply->tenant_chain, err) !=
-	        0)
-		return err->code;
+		if (join_roles_have(a->join.roles, role))
+			TRY(sign_for_role(s, a, role, err));
+	const char *tenant_request = a->request.join_request.tenant_request;
+	if (a->join.roles == JOIN_AS_TENANT)
+		TRY(application_sign_tenant(s, a->join.tenant, tenant_request, &reply->tenant_chain, err));
 	return credentials_write_authorities(s->credentials, &reply->authorities, err);
 }
 
@@ -240,7 +241,7 @@ static int equip_manager(struct server *s, struct application *a, struct error *
 	reply->issuer_key = issuer.key;
 	reply->issuer_life_s = s->config.issuer.life_s;
 	reply->issuer_grace_s = s->config.issuer.grace_s;
-	return code != 0 ? code : sign(s, a, JOIN_MANAGER, err);
+	return code != 0 ? code : sign_for_role(s, a, JOIN_MANAGER, err);
 }
 
 static void note_issued(struct server *s, const struct application *a, const char *chain)

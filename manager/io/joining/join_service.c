@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -12,7 +13,7 @@
 #include "manager/io/peers/commands.h"
 #include "manager/io/snat_stats.h"
 
-// It is free when it has neither a connection nor an application.
+// A slot is free if it has neither a connection nor an application.
 struct joining_client {
 	struct server *server;
 	struct conn *conn;
@@ -37,7 +38,7 @@ static void hang_up(struct joining_client *n)
 	n->conn = nullptr;
 }
 
-static void drop(struct joining_client *n)
+static void drop_client(struct joining_client *n)
 {
 	n->server->joins->n_dropped += n->conn != nullptr;
 	hang_up(n);
@@ -55,7 +56,7 @@ static void note_refusal(struct server *s, const struct application *a, const st
 		log_warn("join-refused", "peer=%s who=%s text=\"%s\"", a->from, a->author, err->text);
 }
 
-static void conclude(struct joining_client *n, const struct error *err)
+static void conclude_join(struct joining_client *n, const struct error *err)
 {
 	struct application *a = n->application;
 	struct message refusal = { .type = MESSAGE_ERROR, .request_id = a->request.request_id, .error = *err };
@@ -79,7 +80,7 @@ static void on_result(const struct error *result, uint64_t version, void *user)
 	struct error err = *result;
 	if (err.code == 0 && n->conn != nullptr && application_finish(n->server, n->application, &err) == 0)
 		n->server->joins->n_admitted++;
-	conclude(n, &err);
+	conclude_join(n, &err);
 }
 
 // The VIPs change in the same command, so the machine either joins in the lost server's place or not at all.
@@ -90,29 +91,25 @@ static int append_moved_dips(const struct store *store, const struct join *j, st
 		return 0;
 	const struct ip_addr old[2] = { token->replaced_addr, token->replaced_addr6 };
 	const struct ip_addr new[2] = { j->machine.addr, j->machine.addr6 };
-	int code = lost_server_move_dips(store, old, new, &command->changes);
-	if (code == 0 && store_lookup_mux(store, token->replaces) == nullptr)
-		code = lost_server_move_preferences(store, token->replaces, j->machine.name, &command->changes);
+	TRY(lost_server_move_dips(store, old, new, &command->changes));
+	if (store_lookup_mux(store, token->replaces) == nullptr)
+		TRY(lost_server_move_preferences(store, token->replaces, j->machine.name, &command->changes));
 	if (command->changes.n > 1)
 		command->terms = (struct command_terms){ .since_version = store->version, .reads.extent = READ_LISTED };
-	return code;
+	return 0;
 }
 
-static int propose(struct joining_client *n, struct error *err)
+static int propose_join(struct joining_client *n, struct error *err)
 {
 	struct application *a = n->application;
-	struct state_command command = {};
+	SCOPED(state_command_fini) struct state_command command = {};
 	memcpy(command.author, a->author, sizeof command.author);
 	memcpy(command.from, a->from, sizeof command.from);
-	int code = join_append(&command.changes, &a->join);
-	if (code == 0)
-		code = append_moved_dips(&n->server->machine.state.store, &a->join, &command);
-	if (code == 0)
-		code = server_propose(n->server, &command, on_result, n, err);
-	else
-		error_set(err, ERR_NO_MEMORY, "out of memory");
-	change_list_fini(&command.changes);
-	return code;
+	if (join_append(&command.changes, &a->join) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (append_moved_dips(&n->server->machine.state.store, &a->join, &command) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return server_propose(n->server, &command, on_result, n, err);
 }
 
 static void on_message(struct conn *c, struct message *m, void *user)
@@ -124,7 +121,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	const bool is_expected = m->type == MESSAGE_JOIN_REQUEST && n->application == nullptr;
 	struct application *a = is_expected ? memory_array(1, sizeof *a) : nullptr;
 	if (a == nullptr) {
-		drop(n);
+		drop_client(n);
 		return;
 	}
 	n->application = a;
@@ -137,8 +134,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	static const struct certificate none;
 	const struct certificate *shown = conn_issuer_status(c) == ISSUER_ACCEPTED ? conn_certificate(c) : &none;
 	if (err.code != 0 || application_prepare(n->server, a, shown, &err) != 0 || a->request.join_request.is_preview ||
-	    propose(n, &err) != 0)
-		conclude(n, &err);
+	    propose_join(n, &err) != 0)
+		conclude_join(n, &err);
 }
 
 // ---- connections ----
@@ -165,7 +162,7 @@ static struct joining_client *find_place(struct join_service *service)
 			oldest = n;
 	}
 	if (oldest != nullptr)
-		drop(oldest);
+		drop_client(oldest);
 	return oldest;
 }
 
@@ -195,7 +192,7 @@ static void tick(struct server *s)
 {
 	for (struct joining_client *n = s->joins->newcomers; n < s->joins->newcomers + JOIN_CLIENTS_MAX; n++)
 		if (n->conn != nullptr && uv_now(s->loop) - n->since_ms >= JOIN_CLIENT_MS)
-			drop(n);
+			drop_client(n);
 }
 
 static void stop(struct server *s)
@@ -209,7 +206,7 @@ static void on_swept(const struct error *err, uint64_t version, void *user)
 	((struct join_service *)user)->is_sweeping = false;
 }
 
-static void sweep(struct server *s)
+static void sweep_spent_tokens(struct server *s)
 {
 	struct state_command command = {};
 	struct error err = {};
@@ -229,5 +226,5 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 }
 
 const struct service join_service_hooks = {
-	SERVICE_STATE(joins), .tick = tick, .second = sweep, .stop = stop, .fill = fill,
+	SERVICE_STATE(joins), .tick = tick, .second = sweep_spent_tokens, .stop = stop, .fill = fill,
 };

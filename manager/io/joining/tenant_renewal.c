@@ -1,5 +1,6 @@
 #include "manager/io/joining/tenant_renewal.h"
 
+#include "common/base/scope.h"
 #include "manager/io/joining/application.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -22,15 +23,16 @@ static int renew_tenant(struct peer *p, const char *request, char **ret_chain, s
 		return error_set(err, ERR_CONFLICT,
 		                 "the grant of %s lacks the verb \"renew\", so its certificate must be replaced by hand",
 		                 p->author);
-	if (application_sign_tenant(p->server, who->name, request, ret_chain, err) != 0 ||
-	    certificate_parse(*ret_chain, &c, err) != 0)
-		return err->code;
+	TRY(application_sign_tenant(p->server, who->name, request, ret_chain, err));
+	TRY(certificate_parse(*ret_chain, &c, err));
 	renewal_service_note_issued(p->server, p->author, conn_peer(p->conn), &c);
 	return 0;
 }
 
-static int renew(struct peer *p, const struct join_request *request, struct join_reply *reply, struct error *err)
+static int fill_reply(struct peer *p, const struct join_request *request, struct join_reply *reply, struct error *err)
 {
+	TRY(application_list_managers(&p->server->machine.state.store, reply, err));
+	TRY(credentials_write_authorities(p->server->credentials, &reply->authorities, err));
 	if (p->certificate.identity.role != IDENTITY_GATEWAY)
 		return renew_tenant(p, request->tenant_request, &reply->tenant_chain, err);
 	return renewal_service_sign_gateway(p, request->requests[JOIN_GATEWAY], &reply->chains[JOIN_GATEWAY], err);
@@ -42,9 +44,7 @@ void tenant_renewal_on_request(struct peer *p, struct message *m)
 	struct error err = {};
 	renewal_service_note_generation(p, m->issuer_generation);
 	last_seen_on_generation(p);
-	if (application_list_managers(&p->server->machine.state.store, &reply.join_reply, &err) != 0 ||
-	    credentials_write_authorities(p->server->credentials, &reply.join_reply.authorities, &err) != 0 ||
-	    renew(p, &m->join_request, &reply.join_reply, &err) != 0)
+	if (fill_reply(p, &m->join_request, &reply.join_reply, &err) != 0)
 		server_send_error(p, m->request_id, &err);
 	else
 		(void)server_send(p, &reply);

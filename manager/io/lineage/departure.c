@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/rpc/manager_list.h"
 #include "common/io/os/program.h"
@@ -22,6 +22,8 @@
 #define SUCCESSORS_NOTE MANAGER_LIST_FILE // their addresses, one a line
 
 enum { ASK_MS = 500 };
+
+SCOPED_PTR_DEFINE(struct machine *, machine_fini)
 
 static int note_successors(const char *dir, const struct lineage *successors, struct error *err)
 {
@@ -85,7 +87,8 @@ static void ignore_leadership(bool leads, void *user)
 {
 }
 
-// The only member of a cluster applies its whole log as it starts. A manager without a leader may not have done so.
+// Applies the whole log to the machine, by starting the replica as the only member of its cluster. A manager without a
+// leader may not have applied all of its log.
 static int apply_log(const struct manager_config *config, struct credentials *credentials, struct machine *m,
                      struct error *err)
 {
@@ -119,19 +122,17 @@ static int write_backup(const char *dir, struct machine *m, struct error *err)
 {
 	char line[BACKUP_LINE_BYTES];
 	struct state_view view;
-	uint8_t *bytes;
+	SCOPED_MEMORY uint8_t *bytes = nullptr;
 	size_t n;
 	if (state_view_init(&view, &m->state, false) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	int code = machine_encode_view(&view, &bytes, &n);
+	const int code = machine_encode_view(&view, &bytes, &n);
 	state_view_fini(&view);
 	if (code != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	backup_file_format_line(m->state.store.version, bytes, n, line);
 	const struct iovec parts[] = { { line, strlen(line) }, { bytes, n } };
-	code = data_dir_write(dir, MANAGER_YIELDED_FILE, parts, 2, err);
-	memory_free(bytes);
-	return code;
+	return data_dir_write(dir, MANAGER_YIELDED_FILE, parts, 2, err);
 }
 
 // A manager that stays a member can yield more than once.
@@ -150,21 +151,18 @@ static int keep_earlier_backup(const char *dir, struct error *err)
 
 static int save_state(const struct manager_config *config, struct credentials *credentials, struct error *err)
 {
-	static struct machine m;
-	int code = machine_init(&m, config->schema_known) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0)
-		code = apply_log(config, credentials, &m, err);
-	if (code == 0)
-		code = keep_earlier_backup(config->data_dir, err);
-	if (code == 0)
-		code = write_backup(config->data_dir, &m, err);
-	if (code == 0)
-		log_warn("history-saved",
-		         "file=%s/" MANAGER_YIELDED_FILE " version=%llu text=\"the site may lack its last changes; `anantactl "
-		         "cluster inspect` prints the file\"",
-		         config->data_dir, (unsigned long long)m.state.store.version);
-	machine_fini(&m);
-	return code;
+	static struct machine storage;
+	SCOPED_PTR(machine_fini) struct machine *m = &storage;
+	if (machine_init(m, config->schema_known) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	TRY(apply_log(config, credentials, m, err));
+	TRY(keep_earlier_backup(config->data_dir, err));
+	TRY(write_backup(config->data_dir, m, err));
+	log_warn("history-saved",
+	         "file=%s/" MANAGER_YIELDED_FILE " version=%llu text=\"the site may lack its last changes; `anantactl "
+	         "cluster inspect` prints the file\"",
+	         config->data_dir, (unsigned long long)m->state.store.version);
+	return 0;
 }
 
 void departure_save(const struct manager_config *config, struct credentials *credentials)
@@ -181,10 +179,9 @@ int departure_prepare_copy(const struct manager_config *config, struct credentia
 	const char *dir = config->data_dir;
 	if (!data_dir_has_note(dir, SAVE_AND_COPY_NOTE))
 		return 0;
-	if (!data_dir_has_note(dir, REPLICA_COPY_NOTE) && save_state(config, credentials, err) != 0)
-		return err->code;
-	if (data_dir_note(dir, REPLICA_COPY_NOTE, err) != 0)
-		return err->code;
+	if (!data_dir_has_note(dir, REPLICA_COPY_NOTE))
+		TRY(save_state(config, credentials, err));
+	TRY(data_dir_note(dir, REPLICA_COPY_NOTE, err));
 	return data_dir_forget(dir, SAVE_AND_COPY_NOTE, err);
 }
 

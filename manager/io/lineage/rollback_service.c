@@ -73,7 +73,7 @@ void rollback_service_describe(const struct server *s, struct log_report *ret_re
 	}
 }
 
-// A manager that joins is no member in its own eyes, so it is never evaluated.
+// A joining manager does not yet regard itself as a member, so its log is never evaluated.
 void rollback_service_note(struct server *s, const struct cluster_reply *other)
 {
 	struct met_manager *slot = find_met(s, other->id);
@@ -155,7 +155,8 @@ static int note_copy(const struct server *s, uint64_t from, bool must_save, stru
 	return departure_note_copy(&s->config, must_save, err);
 }
 
-// A leader may acknowledge a change between the comparison and its end, so it always saves its state.
+// Restarts this manager, so that it copies the log of `from`. A leader always saves its state first, because it may
+// acknowledge a change after the logs were compared.
 static void copy_log(struct server *s, const struct met_manager *from, bool must_save)
 {
 	struct error err = {};
@@ -230,7 +231,7 @@ static void report_own_rollback(struct server *s, const struct side *own, const 
 	                match == LOG_LACKS_CHANGES ? "which keeps the missing changes" : "but no change is missing");
 }
 
-// The other believes that it is still the only voter, and is about to copy this leader's log.
+// Reports a manager that believes that it is still the only voter, and is about to copy this leader's log.
 static void report_former_voter(struct server *s, const struct side *own, const struct side *other)
 {
 	if (!other->leads || !side_lists(own, other->self) || other->log->lone_voter != other->self->id)
@@ -243,7 +244,8 @@ static void report_former_voter(struct server *s, const struct side *own, const 
 
 // ---- deciding ----
 
-// A change that a voter takes after a rollback would keep its standby from taking over, and split the site.
+// Defers changes while the standby may still take over. A change that a voter accepts after a rollback would prevent
+// the takeover, and split the site.
 static void update_deferral(struct server *s, const struct side *own, const struct side *other)
 {
 	const struct rollback_service *r = s->rollbacks;

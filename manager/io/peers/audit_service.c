@@ -1,10 +1,11 @@
-// What the server writes into its audit record (manager/audit/audit.h), and its answers to `anantactl audit`.
+// Writes the server's audit record (manager/audit/audit.h), and answers `anantactl audit`.
 #include "manager/io/peers/audit_service.h"
 
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/base/token_bucket.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/value_text.h"
@@ -39,7 +40,8 @@ static int init(struct server *s)
 	return audit_create(s->loop, &s->config.audit, s->config.data_dir, s->config.id, &s->audit->record);
 }
 
-// Into AUDIT_SHARE_BYTES. Muxes and agents are too many for a series each.
+// Returns the name of the series for an identity's records, or NULL if it has none of its own. `buf` has
+// AUDIT_SHARE_BYTES. Muxes and agents are too many for a series each, so they share one.
 static const char *format_share(enum identity_role role, const char *name, char *buf)
 {
 	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER)
@@ -143,7 +145,8 @@ static void add_revocations(const struct snat_op_list *ops, struct event_list *n
 			                    "%s", ip_addr_is_unspecified(&op->vip) ? "all of this DIP" : "that of this port"));
 }
 
-// The record outlasts the blocks, so it must name a member now.
+// Returns the private address of each change's member. The audit record outlasts the blocks of networks, so members
+// must be named now.
 static json_t *name_members(const struct cluster_state *state, const struct change_list *changes)
 {
 	json_t *names = state->store.networks.n > 0 ? json_array() : nullptr;
@@ -165,7 +168,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 	char share[AUDIT_SHARE_BYTES];
 	const struct audit_author author = { command->time_ms, command->author, command->from,
 		                                 share_of(s, command->author, share), &command->caller };
-	struct event_list notes = {};
+	SCOPED(event_list_fini) struct event_list notes = {};
 	if (command->ops.n > 0)
 		add_revocations(&command->ops, &notes);
 	if (command->restore.is_last)
@@ -175,7 +178,6 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 		         event_make(EVENT_SCHEMA_RAISED, "cluster", "from %u to %u", done->schema_before, store->schema));
 	audit_add_command(s->audit->record, &author, done->entry, store->version, &done->result->before,
 	                  &done->result->after, &notes, name_members(&s->machine.state, &done->result->after));
-	event_list_fini(&notes);
 }
 
 // ---- queries ----

@@ -1,6 +1,7 @@
 #include "manager/io/peers/mux_rounds.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "manager/core/distribution/shared_delta.h"
 #include "manager/core/muxes/mux_watch.h"
@@ -130,29 +131,33 @@ static int encode_delta(const struct node *node, struct distribution_update *con
 	}
 }
 
-// Makes the delta that this mux is due for. Returns ERR_NOT_FOUND if it needs all objects or all leases instead.
+// Encodes the delta that this mux is due for. Returns ERR_NOT_FOUND if it needs all objects or all leases instead.
+static int fill_update(const struct node *node, struct mux_update *u)
+{
+	const struct cluster_state *state = &node->server->machine.state;
+	const struct distribution *before = node_distribution(node);
+	struct distribution after = *before;
+	SCOPED(distribution_update_fini) struct distribution_update contents = {};
+	after.defers_changes = true;
+	TRY(distribution_take_update(&after, state, LEASE_FLOOR_NONE, &contents));
+	if (contents.from_version == 0 || contents.replaces_leases)
+		return ERR_NOT_FOUND;
+	u->n_changes = contents.keys.n;
+	TRY(shared_delta_init(before, &after, &contents, &state->store, &u->delta));
+	return encode_delta(node, &contents, u);
+}
+
+// Adds a new update for this mux to the list. Returns the errors of fill_update.
 static int make_update(const struct node *node, bool is_large, struct mux_update **ret_update)
 {
 	struct server *s = node->server;
-	const struct distribution *before = node_distribution(node);
-	struct distribution after = *before;
-	struct distribution_update contents = {};
 	struct mux_update *u = memory_array(1, sizeof *u);
 	if (u == nullptr)
 		return ERR_NO_MEMORY;
 	LIST_INSERT_HEAD(&s->mux_rounds->updates, u, link);
 	u->is_large = is_large;
 	s->mux_rounds->n_large += is_large;
-	after.defers_changes = true;
-	int code = distribution_take_update(&after, &s->machine.state, LEASE_FLOOR_NONE, &contents);
-	if (code == 0 && (contents.from_version == 0 || contents.replaces_leases))
-		code = ERR_NOT_FOUND;
-	if (code == 0)
-		code = shared_delta_init(before, &after, &contents, &s->machine.state.store, &u->delta);
-	if (code == 0)
-		code = encode_delta(node, &contents, u);
-	u->n_changes = contents.keys.n;
-	distribution_update_fini(&contents);
+	const int code = fill_update(node, u);
 	if (code != 0) {
 		destroy_update(s->mux_rounds, u);
 		return code;
@@ -181,7 +186,7 @@ static int choose_update(const struct node *node, struct mux_update **ret_update
 
 // ---- one mux ----
 
-static void enqueue(struct node *node)
+static void enqueue_mux(struct node *node)
 {
 	struct mux_rounds *r = node->server->mux_rounds;
 	if (node->round.is_queued)
@@ -193,7 +198,7 @@ static void enqueue(struct node *node)
 	node->server->has_updates = true;
 }
 
-static void dequeue(struct node *node)
+static void dequeue_mux(struct node *node)
 {
 	if (node->round.is_queued)
 		TAILQ_REMOVE(&node->server->mux_rounds->queue, node, round.link);
@@ -322,7 +327,7 @@ static void begin_round_if_due(struct server *s, struct mono_time now)
 	uint32_t n_due = 0;
 	for (uint32_t i = 0; i < s->roster->n_muxes; i++) {
 		if (is_due(s->roster->items[i])) {
-			enqueue(s->roster->items[i]);
+			enqueue_mux(s->roster->items[i]);
 			n_due++;
 		}
 	}
@@ -340,7 +345,7 @@ static void serve_slice(struct server *s)
 	while (!TAILQ_EMPTY(&r->queue) && read_barriers_are_sure(s) &&
 	       mono_elapsed_us(began, server_now()) < SERVER_SLICE_US) {
 		struct node *node = TAILQ_FIRST(&r->queue);
-		dequeue(node);
+		dequeue_mux(node);
 		serve_mux(node);
 	}
 	const uint64_t cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID) - began_cpu_us;
@@ -367,13 +372,13 @@ static void step(struct server *s)
 static void on_subscribe(struct node *node)
 {
 	if (node->role == ROLE_MUX)
-		enqueue(node);
+		enqueue_mux(node);
 }
 
 static void on_drained(struct node *node)
 {
 	if (node->round.update != nullptr)
-		enqueue(node);
+		enqueue_mux(node);
 }
 
 static void on_ack(struct node *node)
@@ -384,7 +389,7 @@ static void on_ack(struct node *node)
 
 static void on_unsubscribe(struct node *node, const char *why)
 {
-	dequeue(node);
+	dequeue_mux(node);
 	release_update(node);
 }
 

@@ -6,7 +6,7 @@
 #include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/subscriptions.h"
 
-// Of one step:
+// The limits of one step:
 #define SLICE_OBJECTS 1024 // that it looks at
 #define SLICE_BYTES (MESSAGE_MAX_BYTES / 2)
 #define SLICE_LEASES 4096
@@ -17,7 +17,8 @@ struct objects {
 	bool has_more;
 };
 
-// Copies the next objects that this mux holds, or all of them. If `present` is not NULL, they are as that store has them.
+// Copies the next objects that `mux` holds, or the next of all objects if `mux` is NULL. If `present` is not NULL, the
+// copies come from that store instead of the frozen view.
 static int take_slice(struct objects *o, const struct distribution *mux, const struct store *present,
                       struct change_list *slice)
 {
@@ -98,8 +99,11 @@ static int take_leases(struct mux_stream *m)
 static enum stream_step step_mux(struct stream *st)
 {
 	struct mux_stream *m = (struct mux_stream *)st;
-	if (take_delta(m) != 0 || take_slice(&m->objects, &m->distribution, nullptr, &m->part.changes) != 0 ||
-	    (!m->objects.has_more && m->leases != nullptr && take_leases(m) != 0))
+	if (take_delta(m) != 0)
+		return STREAM_NO_MEMORY;
+	if (take_slice(&m->objects, &m->distribution, nullptr, &m->part.changes) != 0)
+		return STREAM_NO_MEMORY;
+	if (!m->objects.has_more && m->leases != nullptr && take_leases(m) != 0)
 		return STREAM_NO_MEMORY;
 	m->n_changes += m->part.changes.n;
 	m->part.more = m->objects.has_more || m->leases != nullptr || m->n_changes < m->delta.n;
@@ -144,8 +148,8 @@ static int begin_reader(struct stream *st)
 	return store_freeze(&st->server->machine.state.store, &o->view);
 }
 
-// Rights are evaluated against the present state. So a reader with limited rights gets present objects: a frozen one
-// may be an earlier owner's.
+// Rights are evaluated against the present state. So a reader with limited rights gets the present objects, because a
+// frozen object may belong to an earlier owner.
 static enum stream_step step_reader(struct stream *st)
 {
 	struct reader_stream *r = (struct reader_stream *)st;

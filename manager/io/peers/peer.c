@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/tls/trusted_time.h"
 #include "manager/core/clock/clock_record.h"
@@ -76,15 +77,11 @@ int server_send(struct peer *p, struct message *m)
 int server_send_encoded(struct peer *p, const uint8_t *body, size_t n_body)
 {
 	struct message header = { .type = MESSAGE_UPDATE };
-	uint8_t *bytes;
+	SCOPED_MEMORY uint8_t *bytes = nullptr;
 	size_t n;
 	fill_header(p, &header);
-	int code = message_encode_with_body(&header, body, n_body, &bytes, &n);
-	if (code != 0)
-		return code;
-	code = conn_send_bytes(p->conn, bytes, n);
-	memory_free(bytes);
-	return code;
+	TRY(message_encode_with_body(&header, body, n_body, &bytes, &n));
+	return conn_send_bytes(p->conn, bytes, n);
 }
 
 void server_send_redirect(struct peer *p, uint64_t request_id)

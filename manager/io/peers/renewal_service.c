@@ -1,9 +1,10 @@
-// Certificates that renew themselves, where the manager has an issuer (common/tls/issuer.h). Each manager renews its own. The leader
-// asks the muxes and agents whose certificates are due (common/io/rpc/renewal.h), and signs only what it has asked for,
-// for the identity of the connection. A node whose certificate has expired gets nothing but that.
+// Renews certificates automatically, if the manager has an issuer (common/tls/issuer.h). Each manager renews its own.
+// The leader asks the muxes and agents whose certificates are due (common/io/rpc/renewal.h). It signs only the requests
+// that it has asked for, and only for the identity of the connection. A node whose certificate has expired gets nothing
+// but a renewal.
 #include "manager/io/peers/renewal_service.h"
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
@@ -39,7 +40,8 @@ static uint64_t uptime_ms(void)
 	return clock_ms(CLOCK_BOOTTIME);
 }
 
-// After a failure. Several tries fit into the half of a life that is left.
+// Returns the uptime of the next try after a failure. Several tries fit into the remaining half of a certificate's
+// life.
 static uint64_t retry_ms(const struct server *s)
 {
 	const uint64_t ms = s->config.issuer.life_s * 1000ull / 16;
@@ -65,12 +67,11 @@ void renewal_service_note_issued(struct server *s, const char *author, const cha
 static void renew_own(struct server *s)
 {
 	struct error err = {};
-	char who[IDENTITY_TEXT_BYTES];
 	bool is_renewed;
 	if (uptime_ms() < s->renewal->own_after_ms)
 		return;
 	const int code = issuer_renew_own(&s->config.issuer, s->credentials, server_clock_ms() / 1000, &is_renewed, &err);
-	identity_format(&credentials_certificate(s->credentials)->identity, who);
+	const char *who = IDENTITY_TEXT(&credentials_certificate(s->credentials)->identity);
 	if (code != 0)
 		note_failure(s, who, err.text);
 	else if (is_renewed)
@@ -80,7 +81,7 @@ static void renew_own(struct server *s)
 	s->renewal->n_loads = credentials_generation(s->credentials);
 }
 
-// A certificate that is valid from this second on is not covered by an earlier revocation.
+// Returns the first second from which a new certificate of the peer escapes its earlier revocations.
 static uint64_t first_good_s(const struct peer *p)
 {
 	const struct standing *standing = store_lookup_standing(&p->server->machine.state.store, &p->certificate.identity);
@@ -130,7 +131,7 @@ static void end_pauses(struct server *s)
 	}
 }
 
-static void ask(struct peer *p)
+static void ask_to_renew(struct peer *p)
 {
 	p->renewal = RENEWAL_ASKED;
 	p->renew_after_ms = renewal_service_is_behind(p) ? uptime_ms() + REPLACING_RETRY_MS : retry_ms(p->server);
@@ -147,7 +148,7 @@ static void tick(struct server *s)
 	for (uint32_t i = 0; s->config.issuer.dir[0] != '\0' && n_asked < ASKS_PER_TICK && i < s->roster->n; i++) {
 		struct peer *p = s->roster->items[i]->peer;
 		if (now_ms >= p->renew_after_ms && is_due(p, now_s)) {
-			ask(p);
+			ask_to_renew(p);
 			n_asked++;
 		}
 	}
@@ -157,7 +158,7 @@ void renewal_service_on_expired(struct peer *p)
 {
 	struct error err = {};
 	if (p->renew_after_ms == 0) {
-		ask(p);
+		ask_to_renew(p);
 		return;
 	}
 	if (server_clock_ms() / 1000 < p->certificate.from_s)
@@ -180,39 +181,49 @@ void renewal_service_on_failure(struct peer *p, const char *why)
 		renewal_service_on_expired(p);
 }
 
-void renewal_service_on_request(struct peer *p, const char *request)
+static int sign_node_request(struct peer *p, const char *request, struct message *reply, struct error *err)
 {
-	struct server *s = p->server;
-	struct message m = { .type = MESSAGE_RENEW_REPLY };
-	struct error err = {};
-	if (p->renewal != RENEWAL_ASKED)
-		return;
-	if (issuer_sign(&s->config.issuer, &p->certificate.identity, request != nullptr ? request : "",
-	                server_clock_ms() / 1000, first_good_s(p), &m.pem, &err) != 0 ||
-	    certificate_parse(m.pem, &p->renewed, &err) != 0 ||
-	    credentials_write_authorities(s->credentials, &m.authorities, &err) != 0) {
-		renewal_service_on_failure(p, err.text);
-	} else {
-		p->renewal = RENEWAL_SIGNED;
-		p->renewed_generation = own_generation(s);
-		renewal_service_note_issued(s, p->author, conn_peer(p->conn), &p->renewed);
-		(void)server_send(p, &m);
-	}
-	message_fini(&m);
+	const struct server *s = p->server;
+	const uint64_t now_s = server_clock_ms() / 1000;
+	TRY(issuer_sign(&s->config.issuer, &p->certificate.identity, request, now_s, first_good_s(p), &reply->pem, err));
+	TRY(certificate_parse(reply->pem, &p->renewed, err));
+	return credentials_write_authorities(s->credentials, &reply->authorities, err);
 }
 
-// A failure is also the leader's event, but only once in a while: a gateway asks every few seconds.
+void renewal_service_on_request(struct peer *p, const char *request)
+{
+	if (p->renewal != RENEWAL_ASKED)
+		return;
+	SCOPED(message_fini) struct message m = { .type = MESSAGE_RENEW_REPLY };
+	struct error err = {};
+	if (sign_node_request(p, request != nullptr ? request : "", &m, &err) != 0) {
+		renewal_service_on_failure(p, err.text);
+		return;
+	}
+	p->renewal = RENEWAL_SIGNED;
+	p->renewed_generation = own_generation(p->server);
+	renewal_service_note_issued(p->server, p->author, conn_peer(p->conn), &p->renewed);
+	(void)server_send(p, &m);
+}
+
+static int sign_gateway_request(struct peer *p, const char *request, uint64_t now_s, char **ret_chain,
+                                struct error *err)
+{
+	const struct issuer *issuer = &p->server->config.issuer;
+	char names[SERVER_NAMES_BYTES];
+	TRY(conn_server_names(p->conn, names, err));
+	TRY(issuer_sign_server(issuer, &p->certificate.identity, names, request, now_s, first_good_s(p), ret_chain, err));
+	return certificate_parse(*ret_chain, &p->renewed, err);
+}
+
+// The leader also records a failure as an event, but only once in a while, because a gateway asks every few seconds.
 int renewal_service_sign_gateway(struct peer *p, const char *request, char **ret_chain, struct error *err)
 {
 	struct server *s = p->server;
 	const uint64_t now_s = server_clock_ms() / 1000;
-	char names[SERVER_NAMES_BYTES];
 	if (request == nullptr || p->renewal == RENEWAL_SIGNED || !is_due(p, now_s))
 		return 0;
-	if (conn_server_names(p->conn, names, err) != 0 ||
-	    issuer_sign_server(&s->config.issuer, &p->certificate.identity, names, request, now_s, first_good_s(p),
-	                       ret_chain, err) != 0 ||
-	    certificate_parse(*ret_chain, &p->renewed, err) != 0) {
+	if (sign_gateway_request(p, request, now_s, ret_chain, err) != 0) {
 		if (uptime_ms() >= s->renewal->gateway_event_after_ms) {
 			s->renewal->gateway_event_after_ms = retry_ms(s);
 			note_failure(s, p->author, err->text);

@@ -2,6 +2,7 @@
 
 #include "common/io/os/log.h"
 #include "common/model/schema.h"
+#include "common/model/value_text.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
@@ -67,8 +68,8 @@ static void refuse_unexpected(struct peer *p, const struct message *m)
 	server_close_peer(p, nullptr);
 }
 
-// What a node reports and asks for costs the leader time that belongs to all: one that floods it is cut off, and begins anew, with a whole
-// report. False: it was.
+// Returns false, and closes the connection, if the node exceeds its rate of reports and requests. They cost the leader
+// time that belongs to all nodes. The node then reconnects, and begins with a full report.
 static bool may_report(struct peer *p)
 {
 	struct error err = {};
@@ -130,8 +131,7 @@ void server_route_message(struct peer *p, struct message *m)
 	struct error err = {};
 	const bool needs_leader = message_rules_of(m->type)->needs_leader && !server_answers_from_copy(p, m);
 	if (p->has_expired && !is_for_expired(p, m))
-		error_set(&err, ERR_DENIED, "the certificate of %s has expired",
-		          identity_format(&p->certificate.identity, (char[IDENTITY_TEXT_BYTES]){ 0 }));
+		error_set(&err, ERR_DENIED, "the certificate of %s has expired", IDENTITY_TEXT(&p->certificate.identity));
 	if (err.code != 0 || permissions_check(&p->who, m, &server_readable_state(p->server)->store, &err) != 0)
 		refuse_denied(p, m, &err);
 	else if (check_not_too_old(p, m, &err) != 0)

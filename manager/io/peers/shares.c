@@ -1,11 +1,12 @@
 // Holds each client to its share (manager/core/trust/share.h). Every request passes here first.
 //
-// A request beyond its account's rate or slots is delayed, never refused. Accounts take turns, and so do the connections of one account; the
-// requests of one connection keep their order. They wait as bytes, because a decoded message is far larger. Full: a connection with
-// DELAYED_BYTES_MAX is not read. What muxes and agents report and acknowledge does not wait, and has its own limit (server.c).
+// A request beyond its account's rate or slots is delayed, never refused. Accounts take turns, and so do the
+// connections of one account; the requests of one connection keep their order. They wait as bytes, because a decoded
+// message is far larger. Full: a connection with DELAYED_BYTES_MAX is not read. The reports and acknowledgements of
+// muxes and agents do not wait, and have their own limit (requests.c).
 //
-// The callers of gateways are the exception. A delayed request holds one of the gateway's workers, so only CALLERS_DELAYED_MAX of an account
-// wait for its rate, and further ones are refused.
+// The callers of gateways are the exception. A delayed request holds one of the gateway's workers, so only
+// CALLERS_DELAYED_MAX requests of an account wait for its rate, and further ones are refused.
 #include "manager/io/peers/shares.h"
 
 #include <string.h>
@@ -43,7 +44,7 @@ static struct role_accounts *role_of(const struct account *a)
 	return &a->server->shares->roles[a->role];
 }
 
-// NULL: out of memory.
+// Returns the peer's account, and creates it if necessary. Returns NULL if out of memory.
 static struct account *open_account(const struct peer *p)
 {
 	struct server *s = p->server;
@@ -138,7 +139,7 @@ int shares_on_accept(struct peer *p, struct error *err)
 	return 0;
 }
 
-static void prune(struct server *s)
+static void prune_idle_accounts(struct server *s)
 {
 	static const uint32_t none[SHARE_SLOTS];
 	const struct mono_time now = server_now();
@@ -208,7 +209,7 @@ int shares_on_caller(struct peer *p)
 	return 0;
 }
 
-static void delay(struct peer *p, const struct message *m, uint64_t after)
+static void delay_request(struct peer *p, const struct message *m, uint64_t after)
 {
 	struct shares *shares = p->server->shares;
 	struct error err = {};
@@ -231,7 +232,7 @@ static void delay(struct peer *p, const struct message *m, uint64_t after)
 		conn_pause(p->conn);
 }
 
-// The peer's next request goes behind those of the account's other connections.
+// Frees the peer's first delayed request. Its next request goes behind those of the account's other connections.
 static void drop_first(struct peer *p)
 {
 	struct delayed_request *d = STAILQ_FIRST(&p->delayed);
@@ -279,7 +280,8 @@ static bool is_request(const struct peer *p, const struct message *m)
 	       m->type == MESSAGE_CLUSTER_REQUEST || (message_rules_of(m->type)->roles & 1u << role) == 0;
 }
 
-// A subscriber's queue holds updates, and an operator's the packets of a capture.
+// Returns true if the peer has a free slot and reads its answers. Subscribers and operators need not have read them,
+// since their queues also hold updates or the packets of a capture.
 static bool may_run(const struct peer *p, enum share_slot slot)
 {
 	const bool reads = p->state == PEER_SUBSCRIBED || p->account->role == IDENTITY_OPERATOR ||
@@ -287,7 +289,8 @@ static bool may_run(const struct peer *p, enum share_slot slot)
 	return reads && p->state != PEER_CLOSING && has_slot(p->account, slot);
 }
 
-// Only where nothing else refuses or redirects the command, and the leader has no reason to doubt its state.
+// Returns true if a command can be denied without proposing it. That applies only if nothing else refuses or redirects
+// the command, and the leader has no reason to doubt its state.
 static bool lacks_rights(struct peer *p, const struct message *m, struct error *err)
 {
 	struct server *s = p->server;
@@ -297,8 +300,9 @@ static bool lacks_rights(struct peer *p, const struct message *m, struct error *
 	       precheck_rights(&s->machine.state, who, &m->changes, err) != 0;
 }
 
-// False: the request may need a right that a command in flight brings, and is to be run again when *after commands have finished.
-static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *after)
+// Runs a request, and charges it to the account. Returns false instead if the request may need a right that a command
+// in flight brings. It must then be run again when *after commands have finished.
+static bool run_request(struct peer *p, struct message *m, size_t n_bytes, uint64_t *after)
 {
 	struct shares *shares = p->server->shares;
 	struct account *a = p->account;
@@ -324,8 +328,9 @@ static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *aft
 	return true;
 }
 
-// True: it has been refused. A wait is spared, because it follows a change that has been made.
-static bool throttle(struct peer *p, const struct message *m)
+// Refuses the request of a gateway's caller, and returns true, if too many already wait for the account's rate. A wait
+// request is spared, because it follows a change that has been made.
+static bool throttle_caller(struct peer *p, const struct message *m)
 {
 	if (p->gateway_account == nullptr || m->type == MESSAGE_WAIT_REQUEST ||
 	    share_delay_us(p->account->tat, server_now()) == 0)
@@ -352,11 +357,11 @@ void shares_on_message(struct peer *p, struct message *m)
 	size_t n_bytes;
 	(void)conn_message_bytes(p->conn, &n_bytes);
 	follow_grant(p);
-	if (throttle(p, m))
+	if (throttle_caller(p, m))
 		return;
 	if (role_of(p->account)->n_waiting > 0 || share_delay_us(p->account->tat, server_now()) > 0 ||
-	    !may_run(p, shares_slot_of(m)) || !run(p, m, n_bytes, &after))
-		delay(p, m, after);
+	    !may_run(p, shares_slot_of(m)) || !run_request(p, m, n_bytes, &after))
+		delay_request(p, m, after);
 }
 
 static void run_first(struct peer *p)
@@ -369,7 +374,7 @@ static void run_first(struct peer *p)
 		server_close_peer(p, &err);
 		return;
 	}
-	const bool has_run = run(p, &m, d->n_bytes, &d->after);
+	const bool has_run = run_request(p, &m, d->n_bytes, &d->after);
 	message_fini(&m);
 	if (!has_run)
 		return;
@@ -391,7 +396,8 @@ static struct peer *next_peer(const struct account *a)
 	return nullptr;
 }
 
-// One request of each account. An account that is passed over keeps its place. Lowers *wake_us to when a rate allows more.
+// Runs one request of each account. An account that is passed over keeps its place. Lowers *wake_us to the time at
+// which a rate allows more.
 static void serve_round(struct server *s, struct role_accounts *r, uint64_t *wake_us)
 {
 	const struct mono_time began = server_now();
@@ -454,6 +460,6 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 }
 
 const struct service shares_hooks = {
-	SERVICE_STATE(shares),        .start = start, .fini = fini, .tick = prune, .forget_peer = forget_peer,
+	SERVICE_STATE(shares),        .start = start, .fini = fini, .tick = prune_idle_accounts, .forget_peer = forget_peer,
 	.release_peer = release_peer, .fill = fill,
 };

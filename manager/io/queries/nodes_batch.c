@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/io/rpc/manager_link.h"
 #include "common/io/rpc/status_report.h"
@@ -46,15 +47,13 @@ static void name_node(struct nodes_request *request, enum node_role role, const 
 int nodes_batch_prepare(const struct sight *sight, struct nodes_request *request)
 {
 	const struct store *store = &sight->state->store;
-	struct addr_list dips;
+	SCOPED(addr_list_fini) struct addr_list dips = {};
 	if (request->n_only == 0 && request->name[0] == '\0' && request->role != ROLE_MUX &&
 	    query_keys_list_own(sight, OBJECT_DIP, &dips)) {
 		memory_free(request->only);
 		request->only = memory_array(1 + store->muxes.n + dips.n, sizeof *request->only);
-		if (request->only == nullptr) {
-			addr_list_fini(&dips);
+		if (request->only == nullptr)
 			return ERR_NO_MEMORY;
-		}
 		name_node(request, ROLE_NONE, ""); // an empty list would mean all
 		for (uint32_t i = 0; i < store->muxes.n; i++)
 			name_node(request, ROLE_MUX, store_mux(store, i)->name);
@@ -63,13 +62,12 @@ int nodes_batch_prepare(const struct sight *sight, struct nodes_request *request
 			if (dip != nullptr)
 				name_node(request, ROLE_AGENT, dip->host);
 		}
-		addr_list_fini(&dips);
 	}
 	request->n_only = node_names_make_set(request->only, request->n_only);
 	return 0;
 }
 
-// The first node of the role of `from` that the request means, and that is not before `from`.
+// Returns the first node at or after r->from that has the same role and that the request selects, or NULL.
 static const struct node_info *seek_in_role(const struct store *store, const struct nodes_request *r)
 {
 	const enum object_kind kind = r->from.role == ROLE_MUX ? OBJECT_MUX : OBJECT_HOST;
@@ -91,8 +89,8 @@ static const struct node_info *seek_in_role(const struct store *store, const str
 	return info;
 }
 
-// NULL after the last. The node has the role of r->from.
-static const struct node_info *seek(const struct store *store, struct nodes_request *r)
+// Returns the next node that the request selects, or NULL after the last. Leaves the node's role in r->from.
+static const struct node_info *seek_node(const struct store *store, struct nodes_request *r)
 {
 	for (;; r->from = (struct node_name){ .role = r->from.role == ROLE_NONE ? ROLE_MUX : ROLE_AGENT }) {
 		const bool is_meant = r->from.role != ROLE_NONE && (r->role == ROLE_NONE || r->role == r->from.role);
@@ -154,7 +152,7 @@ static uint64_t certificate_days(const struct node_status *status)
 	return counter_value(status->counters, status->n_counters, LINK_CERTIFICATE_COUNTER, 0);
 }
 
-// Would `anantactl status` only count it?
+// Returns true if the host is healthy, so that `anantactl status` would only count it.
 static bool is_well(const struct store *store, const char *name, const struct node_status *report)
 {
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, name);
@@ -166,7 +164,8 @@ static bool is_well(const struct store *store, const char *name, const struct no
 	       store_lookup_mark(store, &gone) == nullptr;
 }
 
-// False: the sample has no counter to add them to.
+// Adds the report's STATUS_DISPLACED_COUNTER to the sample's. Returns false if there is something to add and the sample
+// lacks that counter.
 static bool add_displaced(struct node_status *sample, const struct node_status *report)
 {
 	const uint64_t n = counter_value(report->counters, report->n_counters, STATUS_DISPLACED_COUNTER, 0);
@@ -179,8 +178,9 @@ static bool add_displaced(struct node_status *sample, const struct node_status *
 	return n == 0;
 }
 
-// False: it needs an item of its own, which may stand for others. The host whose certificate ends first always does.
-static bool fold(struct lister *l, const struct node_status *report)
+// Counts a healthy host in the item of a similar host. Returns false if the host needs an item of its own, which may
+// then stand for later hosts. The host whose certificate ends first always gets its own item.
+static bool fold_into_sample(struct lister *l, const struct node_status *report)
 {
 	for (uint32_t i = 0; i < l->n_samples && i < SAMPLES_MAX; i++) {
 		struct node_status *sample = &l->batch->items[l->samples[i]];
@@ -199,8 +199,8 @@ static bool fold(struct lister *l, const struct node_status *report)
 
 // ---- items ----
 
-// The node says its own name and role; what counts is whom we asked. What it has acknowledged is in use, also where the
-// version went on without changing anything for it.
+// The item keeps the name and role of the node that was asked, whatever the status says. A version that the node has
+// acknowledged counts as in use, even if it changed nothing for that node.
 void nodes_batch_take(struct node_status *item, const struct node *node, struct node_status *status)
 {
 	struct node_status taken = *status;
@@ -247,7 +247,7 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 	const struct node_status *report =
 		node != nullptr && l->detail == DETAIL_BRIEF && !l->wants_traffic ? host_reports_lookup(node) : nullptr;
 	if (report != nullptr && sight_is_whole(l->sight) && info->drain == HOST_IN_SERVICE &&
-	    is_well(&l->sight->state->store, info->name, report) && fold(l, report))
+	    is_well(&l->sight->state->store, info->name, report) && fold_into_sample(l, report))
 		return 0;
 	struct node_status *items = memory_grow(b->items, b->n, &b->capacity, sizeof *items);
 	if (items == nullptr)
@@ -275,10 +275,9 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 	if (report == nullptr)
 		return 0;
 	struct node_status copy;
-	const int code = host_reports_copy(report, &copy);
-	if (code == 0)
-		nodes_batch_take(item, node, &copy);
-	return code;
+	TRY(host_reports_copy(report, &copy));
+	nodes_batch_take(item, node, &copy);
+	return 0;
 }
 
 int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight *sight, struct nodes_request *request)
@@ -288,7 +287,7 @@ int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight
 	};
 	const struct node_info *info;
 	*b = (struct nodes_batch){};
-	while ((info = seek(&sight->state->store, request)) != nullptr && l.work < BATCH_WORK &&
+	while ((info = seek_node(&sight->state->store, request)) != nullptr && l.work < BATCH_WORK &&
 	       (request->limit == 0 || b->n < request->limit)) {
 		memcpy(request->from.name, info->name, sizeof info->name);
 		query_keys_skip_name(request->from.name);

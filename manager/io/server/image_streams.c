@@ -1,6 +1,8 @@
 #include "manager/io/server/image_streams.h"
 
 #include "common/base/hash.h"
+#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/wire/changes.h"
 #include "manager/io/peers/audit_service.h"
@@ -30,7 +32,7 @@ static int begin_backup(struct stream *st)
 	return code;
 }
 
-// A backup that cannot be read back would be found out when it is needed.
+// Encodes the backup and reads it back. Otherwise an unreadable backup would be noticed only when it is needed.
 static void prepare_backup(struct stream *st)
 {
 	struct backup_stream *b = (struct backup_stream *)st;
@@ -124,12 +126,11 @@ static int begin_digest(struct stream *st)
 static void prepare_digest(struct stream *st)
 {
 	struct digest_stream *d = (struct digest_stream *)st;
-	uint8_t *bytes;
+	SCOPED_MEMORY uint8_t *bytes = nullptr;
 	size_t n;
 	if (!d->is_whole || machine_encode_view(&d->view, &bytes, &n) != 0)
 		return;
 	d->digest = hash_bytes(bytes, n, 0);
-	memory_free(bytes);
 }
 
 static enum stream_step step_digest(struct stream *st)

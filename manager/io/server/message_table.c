@@ -221,7 +221,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_SAMPLE_REPORT] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
 		                            .take_of_node = traffic_service_on_sample },
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_explain_reply },
-		// The leader answers without a read barrier: muxes and agents say it, not the state.
+		// The leader answers without a read barrier: the answer comes from muxes and agents, not from the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .take = on_explain_request },
 		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .verbs = GRANT_STATE_VERBS, .needs_leader = true, .is_query = true,
 		                            .is_in_copy = true, .take = state_query_answer },
@@ -272,7 +272,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_ISSUER_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .omits_schema = true,
 		                             .take = issuer_service_on_request },
 		[MESSAGE_REPAIR_REQUEST] = { TO(IDENTITY_OPERATOR), .omits_schema = true, .take = rival_service_on_repair },
-		// What only managers say is not expected, as the server says itself.
+		// Only managers send these. They pass the check of roles, so that the server refuses them as unexpected.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },
 		[MESSAGE_STATUS_REQUEST] = { TO_ALL },

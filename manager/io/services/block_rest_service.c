@@ -1,6 +1,7 @@
 #include "manager/io/services/block_rest_service.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "manager/core/state/locator_plan.h"
 #include "manager/core/networks/network_rules.h"
@@ -30,7 +31,7 @@ static struct held_versions find_held_versions(const struct server *s, enum node
 	return away != nullptr ? away->held : (struct held_versions){ 0, s->block_rests->first_version };
 }
 
-// Appends the nodes that are away. held[0] stands for all connected ones.
+// Appends the versions that absent nodes may hold, and returns the new count. held[0] stands for all connected nodes.
 static uint32_t list_held_versions(const struct server *s, enum node_role role, const struct paged_array *nodes,
                                    struct held_versions *held, uint32_t n)
 {
@@ -93,8 +94,7 @@ static int list_hosts_with_new_prefixes(const struct server *s, struct change_li
 			continue;
 		struct change put = { .key = object_key_of(OBJECT_HOST, host), .node = *host };
 		subscribe_copy_prefixes(node->subscribe, &put.node);
-		if (change_list_append(changes, &put) != 0)
-			return ERR_NO_MEMORY;
+		TRY(change_list_append(changes, &put));
 	}
 	return 0;
 }
@@ -114,30 +114,27 @@ static int list_due_changes(struct server *s, struct held_versions *held, struct
 		return ERR_NO_MEMORY;
 	if (!locator_plan_is_needed(store, &state->index))
 		return 0;
-	if (list_hosts_with_new_prefixes(s, changes) != 0)
-		return ERR_NO_MEMORY;
+	TRY(list_hosts_with_new_prefixes(s, changes));
 	return locator_plan_next(&s->block_rests->locators, store, &state->index, &acks, changes);
 }
 
 static void end_rests(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	struct state_command command = {};
-	struct error err = {};
 	if (s->block_rests->is_proposed)
 		return;
 	if (count_resting(s) == 0 && !locator_plan_is_needed(store, &s->machine.state.index))
 		return;
-	struct held_versions *held = memory_array(1 + store->muxes.n + store->hosts.n, sizeof *held);
+	SCOPED_MEMORY struct held_versions *held = memory_array(1 + store->muxes.n + store->hosts.n, sizeof *held);
 	if (held == nullptr)
 		return;
-	if (list_due_changes(s, held, &command.changes) == 0 && command.changes.n > 0) {
-		s->block_rests->is_proposed = true;
-		if (server_propose(s, &command, on_ended, s, &err) != 0)
-			on_ended(&err, 0, s);
-	}
-	state_command_fini(&command);
-	memory_free(held);
+	SCOPED(state_command_fini) struct state_command command = {};
+	if (list_due_changes(s, held, &command.changes) != 0 || command.changes.n == 0)
+		return;
+	struct error err = {};
+	s->block_rests->is_proposed = true;
+	if (server_propose(s, &command, on_ended, s, &err) != 0)
+		on_ended(&err, 0, s);
 }
 
 // The tables are emptied when memory runs out, or when nodes that no longer exist fill them. That only lengthens rests.

@@ -1,14 +1,15 @@
-// Captures (common/wire/capture.h): the leader tells muxes and agents what to look for, and passes on to anantactl what they find. One at a
-// time, of the whole cluster.
+// Captures (common/wire/capture.h): the leader sends the filter to muxes and agents, and passes their packets on to
+// anantactl. The whole cluster runs one capture at a time.
 //
-// What passes is bounded: each node sends a message, and the next one when it is told to go on. It is told so while anantactl reads, and
-// while less than CAPTURE_BYTES_PER_TICK came in a tick; so a capture takes a part of the leader's time, and what the nodes have no room for
-// they count as lost.
+// The traffic is bounded: each node sends one message, and the next only when the leader asks for it. The leader asks
+// while anantactl reads, and while less than CAPTURE_BYTES_PER_TICK came in a tick. So a capture takes only a part of
+// the leader's time, and the nodes count the packets for which they have no room as lost.
 #include "manager/io/services/capture_service.h"
 
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/io/rpc/status_report.h"
 #include "common/model/conditions/conditions.h"
@@ -24,7 +25,7 @@
 #define CAPTURE_BYTES_PER_TICK (256 << 10)
 #define CAPTURE_UNREAD_MAX (1u << 20) // then nobody is told to go on
 #define CAPTURE_QUEUE_MAX (16u << 20) // then packets are left out
-#define CAPTURE_GRACE_MS 10000 // for what nodes still have when the time is over
+#define CAPTURE_GRACE_MS 10000 // for the packets that nodes still have when the time is over
 
 struct capture {
 	struct relay relay;
@@ -33,8 +34,8 @@ struct capture {
 	uint32_t next; // whose turn that is
 };
 
-// Nothing more comes: the last word to anantactl.
-static void finish(struct relay *r)
+// Sends the last message to anantactl, and closes the capture.
+static void finish_capture(struct relay *r)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id };
 	(void)server_send(r->asker, &m);
@@ -48,9 +49,9 @@ static void report_no_leader(struct relay *r)
 	server_send_error(r->asker, r->request_id, &err);
 }
 
-// ---- what nodes send ----
+// ---- messages of nodes ----
 
-// Of a node from which no more comes: that, and why.
+// Reports to anantactl that a node sends no more packets, and why.
 static void report_end(struct relay *r, const char *node, const char *why)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id };
@@ -60,7 +61,8 @@ static void report_end(struct relay *r, const char *node, const char *why)
 	(void)server_send(r->asker, &m);
 }
 
-// All nodes note packets from now on: whoever waits for that can do what is to be seen.
+// Reports to anantactl once all nodes are capturing, so that a user who waits for this can cause the traffic of
+// interest.
 static void report_begun(struct relay *r)
 {
 	struct capture *c = (struct capture *)r;
@@ -73,14 +75,14 @@ static void report_begun(struct relay *r)
 	c->has_begun = true;
 }
 
-static void advance(struct relay *r)
+static void advance_capture(struct relay *r)
 {
 	report_begun(r);
 	if (r->n_active == 0)
-		finish(r);
+		finish_capture(r);
 }
 
-// By turns, so that none waits for ever.
+// Asks the waiting nodes for their next messages, in round-robin order so that none starves.
 static void let_go_on(struct relay *r)
 {
 	struct capture *c = (struct capture *)r;
@@ -101,8 +103,8 @@ static void let_go_on(struct relay *r)
 static const struct relay_kind captures = { .size = sizeof(struct capture),
 	                                        .tick = let_go_on,
 	                                        .report_lost = report_end,
-	                                        .advance = advance,
-	                                        .finish = finish,
+	                                        .advance = advance_capture,
+	                                        .finish = finish_capture,
 	                                        .report_no_leader = report_no_leader };
 
 static int64_t bytes_of(const struct capture_reply *r)
@@ -118,7 +120,7 @@ void capture_service_on_reply(struct node *node, struct message *m)
 	struct relay_source *source;
 	struct relay *r = relay_of_reply(node, &captures, m->capture.id, &source);
 	if (r == nullptr || source->waits)
-		return; // of a capture that is over, or it was not told to go on
+		return; // the capture is over, or the node was not asked for more
 	const uint32_t n_packets = m->capture.n_packets;
 	if (conn_queued_bytes(r->asker->conn) > CAPTURE_QUEUE_MAX) {
 		source->n_left_out += n_packets;
@@ -140,7 +142,7 @@ void capture_service_on_reply(struct node *node, struct message *m)
 
 // ---- beginning ----
 
-static int check(const struct relay *running, const struct capture_request *r, struct error *err)
+static int check_request(const struct relay *running, const struct capture_request *r, struct error *err)
 {
 	if (running != nullptr)
 		return error_set(err, ERR_CONFLICT,
@@ -157,37 +159,33 @@ static int check(const struct relay *running, const struct capture_request *r, s
 	return 0;
 }
 
-static void begin_at(struct relay *r, struct node *node, const struct capture_request *request)
-{
-	struct message m = { .type = MESSAGE_CAPTURE_REQUEST, .capture_request = *request };
-	m.capture_request.id = r->id;
-	(void)relay_ask(r, node, &m);
-}
-
-// The hosts of a VIP's DIPs as a set, for memory_free. NULL: there is no such VIP, or no memory.
+// Returns the hosts of a VIP's DIPs as a set, which the caller frees with memory_free. Returns NULL if there is no such
+// VIP, or if out of memory.
 static struct node_name *list_hosts_of(const struct store *store, const struct ip_addr *addr, uint32_t *ret_n)
 {
 	const struct vip_config *vip = store_match_vip(store, addr);
-	struct addr_list dips = {};
-	struct node_name *hosts =
-		vip != nullptr && addr_list_of_dips(vip, &dips) == 0 ? memory_array(dips.n, sizeof *hosts) : nullptr;
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	if (vip == nullptr || addr_list_of_dips(vip, &dips) != 0)
+		return nullptr;
+	struct node_name *hosts = memory_array(dips.n, sizeof *hosts);
+	if (hosts == nullptr)
+		return nullptr;
 	uint32_t n = 0;
-	for (uint32_t i = 0; hosts != nullptr && i < dips.n; i++) {
+	for (uint32_t i = 0; i < dips.n; i++) {
 		const struct dip_info *dip = store_lookup_dip(store, &dips.items[i]);
 		if (dip != nullptr)
 			memcpy(hosts[n++].name, dip->host, NAME_BYTES);
 	}
-	addr_list_fini(&dips);
 	*ret_n = node_names_make_set(hosts, n);
 	return hosts;
 }
 
-// False: the request means no node that is connected.
+// Begins the capture at the nodes that the request selects. Returns false if none of them is connected.
 static bool begin_at_all(struct relay *r, const struct capture_request *request)
 {
 	struct server *s = r->server;
 	uint32_t n_hosts = 0;
-	struct node_name *hosts =
+	SCOPED_MEMORY struct node_name *hosts =
 		request->skips_other_hosts ? list_hosts_of(&s->machine.state.store, &request->vip, &n_hosts) : nullptr;
 	bool is_known = false;
 	for (uint32_t i = s->roster->n; i > 0; i--) { // sending may close a peer and so take it out
@@ -202,9 +200,10 @@ static bool begin_at_all(struct relay *r, const struct capture_request *request)
 		    sorted_lookup(&key, hosts, n_hosts, sizeof key, node_name_compare) == nullptr)
 			continue;
 		is_known = true;
-		begin_at(r, node, request);
+		struct message m = { .type = MESSAGE_CAPTURE_REQUEST, .capture_request = *request };
+		m.capture_request.id = r->id;
+		(void)relay_ask(r, node, &m);
 	}
-	memory_free(hosts);
 	return is_known;
 }
 
@@ -232,33 +231,34 @@ static void report_event(const struct relay *relay, const struct capture_request
 	audit_service_note(s, AUDIT_RECORD, relay->asker->author, conn_peer(relay->asker->conn), e.what, e.object, e.cause);
 }
 
+static int begin_capture(struct peer *p, uint64_t request_id, const struct relay *running,
+                         const struct capture_request *request, struct error *err)
+{
+	TRY(check_request(running, request, err));
+	struct relay *r =
+		relay_open(&captures, p, request_id, p->server->roster->n, request->duration_ms + CAPTURE_GRACE_MS);
+	if (r == nullptr)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	((struct capture *)r)->allowance = CAPTURE_BYTES_PER_TICK;
+	if (!begin_at_all(r, request)) {
+		relay_close(r);
+		return error_set(err, ERR_NOT_FOUND, "%s%s is connected",
+		                 request->node[0] != '\0' ? "no mux or host " : "no mux and no host", request->node);
+	}
+	report_event(r, request);
+	if (r->n_active == 0)
+		finish_capture(r);
+	return 0;
+}
+
 void capture_service_on_request(struct peer *p, uint64_t request_id, const struct capture_request *request)
 {
 	struct relay *running = relay_of_kind(p->server, &captures, nullptr);
 	struct error err = {};
 	if (running != nullptr && p == running->asker && request->step == CAPTURE_END) {
-		relay_end_all(running); // what they still have comes
+		relay_end_all(running); // the nodes still send their remaining packets
 		return;
 	}
-	struct relay *r = nullptr;
-	if (check(running, request, &err) == 0) {
-		r = relay_open(&captures, p, request_id, p->server->roster->n, request->duration_ms + CAPTURE_GRACE_MS);
-		if (r == nullptr)
-			error_set(&err, ERR_NO_MEMORY, "out of memory");
-	}
-	if (r == nullptr) {
+	if (begin_capture(p, request_id, running, request, &err) != 0)
 		server_send_error(p, request_id, &err);
-		return;
-	}
-	((struct capture *)r)->allowance = CAPTURE_BYTES_PER_TICK;
-	if (!begin_at_all(r, request)) {
-		relay_close(r);
-		error_set(&err, ERR_NOT_FOUND, "%s%s is connected",
-		          request->node[0] != '\0' ? "no mux or host " : "no mux and no host", request->node);
-		server_send_error(p, request_id, &err);
-		return;
-	}
-	report_event(r, request);
-	if (r->n_active == 0)
-		finish(r);
 }

@@ -1,6 +1,7 @@
 #include "manager/io/services/connections_service.h"
 
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "manager/core/queries/connection_query.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
@@ -52,7 +53,7 @@ static void ask_next_hosts(struct relay *r)
 		send_list(r);
 }
 
-static void redirect(struct relay *r)
+static void redirect_requester(struct relay *r)
 {
 	server_send_redirect(r->asker, r->request_id);
 }
@@ -68,24 +69,21 @@ static const struct relay_kind listings = { .size = sizeof(struct listing),
 	                                        .report_lost = note_missing,
 	                                        .advance = ask_next_hosts,
 	                                        .finish = send_list,
-	                                        .report_no_leader = redirect,
+	                                        .report_no_leader = redirect_requester,
 	                                        .release = release_listing };
 
 static struct listing *open_listing(struct peer *p, const struct message *m, struct error *err)
 {
 	const struct sight sight = peer_sight(p);
-	struct connection_query query;
-	struct listing *l = nullptr;
-	if (connection_query_init(&query, &sight, &m->connections_request, err) == 0) {
-		l = (struct listing *)relay_open(&listings, p, m->request_id, query.n_hosts, CONNECTIONS_MS);
-		if (l == nullptr)
-			error_set(err, ERR_NO_MEMORY, "out of memory");
-	}
+	SCOPED(connection_query_fini) struct connection_query query = {};
+	if (connection_query_init(&query, &sight, &m->connections_request, err) != 0)
+		return nullptr;
+	struct listing *l = (struct listing *)relay_open(&listings, p, m->request_id, query.n_hosts, CONNECTIONS_MS);
 	if (l == nullptr) {
-		connection_query_fini(&query);
+		error_set(err, ERR_NO_MEMORY, "out of memory");
 		return nullptr;
 	}
-	l->query = query;
+	l->query = TAKE(query);
 	l->account = account_take(p->account, SLOT_STATUS);
 	return l;
 }

@@ -1,10 +1,11 @@
-// "What becomes of this packet?": passes the query on to the mux or agent that is named, and its answer back.
+// Passes a query about the fate of a packet on to the mux or agent that it names, and passes the answer back.
 #include "manager/io/services/explain_service.h"
 
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
@@ -47,7 +48,7 @@ static void end_query(struct relayed_query *q)
 	uv_close((uv_handle_t *)&q->timer, on_closed);
 }
 
-static void refuse(struct relayed_query *q, enum error_code code, const char *text)
+static void refuse_query(struct relayed_query *q, enum error_code code, const char *text)
 {
 	struct error err = {};
 	error_set(&err, code, "%s", text);
@@ -58,10 +59,11 @@ static void refuse(struct relayed_query *q, enum error_code code, const char *te
 
 static void on_deadline(uv_timer_t *timer)
 {
-	refuse(timer->data, ERR_TIMEOUT, "the mux or agent that was asked did not answer in time");
+	refuse_query(timer->data, ERR_TIMEOUT, "the mux or agent that was asked did not answer in time");
 }
 
-// Any mux, or the node of that name. NULL: err says why.
+// Returns the node that the query names, or any node of its role if it names none. Returns NULL and sets `err` if there
+// is no such node.
 static struct node *find_node(struct server *s, const struct explain_query *query, struct error *err)
 {
 	const enum node_role role = (enum node_role)query->role;
@@ -80,7 +82,7 @@ static struct node *find_node(struct server *s, const struct explain_query *quer
 	return found;
 }
 
-static struct relayed_query *create(struct peer *asker, uint64_t request_id, struct node *asked)
+static struct relayed_query *create_query(struct peer *asker, uint64_t request_id, struct node *asked)
 {
 	struct server *s = asker->server;
 	struct relayed_query *q = memory_array(1, sizeof *q);
@@ -103,7 +105,7 @@ static struct relayed_query *create(struct peer *asker, uint64_t request_id, str
 }
 
 // A mux ignores `is_from_vm` and `inner`, so these fields must not admit a tenant's query to a mux.
-static int admit(const struct peer *p, struct explain_query *query, struct error *err)
+static int admit_query(const struct peer *p, struct explain_query *query, struct error *err)
 {
 	const struct sight sight = peer_sight(p);
 	const bool is_for_host = query->is_from_vm || query->inner.n_packet > 0 || explain_is_for_receiver(&sight, query);
@@ -112,27 +114,31 @@ static int admit(const struct peer *p, struct explain_query *query, struct error
 	return explain_visibility_admit(&sight, &p->trail, query, err);
 }
 
-void explain_service_on_request(struct peer *p, uint64_t request_id, const struct explain_query *query)
+static int forward_query(struct peer *p, uint64_t request_id, const struct explain_query *query, struct error *err)
 {
-	struct error err = {};
-	struct node *asked = nullptr;
-	struct relayed_query *q = nullptr;
 	struct explain_query admitted = *query;
 	if (p->server->explains->n >= SERVER_QUERIES_MAX)
-		error_because(&err, REASON_BUSY, "%u questions about packets are waiting, which is the limit; try again",
-		              p->server->explains->n);
-	else if (admit(p, &admitted, &err) == 0)
-		asked = find_node(p->server, query, &err);
-	if (asked != nullptr && (q = create(p, request_id, asked)) == nullptr)
-		error_set(&err, ERR_NO_MEMORY, "out of memory");
-	if (q == nullptr) { // err says why
-		server_send_error(p, request_id, &err);
-		return;
-	}
+		return error_because(err, REASON_BUSY, "%u questions about packets are waiting, which is the limit; try again",
+		                     p->server->explains->n);
+	TRY(admit_query(p, &admitted, err));
+	struct node *asked = find_node(p->server, query, err);
+	if (asked == nullptr)
+		return err->code;
+	struct relayed_query *q = create_query(p, request_id, asked);
+	if (q == nullptr)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	struct message m = { .type = MESSAGE_EXPLAIN_REQUEST, .request_id = q->asked_id, .explain = admitted };
 	q->query = admitted;
 	if (node_send(asked, &m) != 0)
-		refuse(q, ERR_UNAVAILABLE, "the mux or agent cannot be asked");
+		refuse_query(q, ERR_UNAVAILABLE, "the mux or agent cannot be asked");
+	return 0;
+}
+
+void explain_service_on_request(struct peer *p, uint64_t request_id, const struct explain_query *query)
+{
+	struct error err = {};
+	if (forward_query(p, request_id, query, &err) != 0)
+		server_send_error(p, request_id, &err);
 }
 
 void explain_service_on_reply(struct node *node, const struct message *reply)
@@ -143,7 +149,7 @@ void explain_service_on_reply(struct node *node, const struct message *reply)
 	if (q == nullptr)
 		return; // too late
 	if (reply->type == MESSAGE_ERROR) {
-		refuse(q, reply->error.code, reply->error.text);
+		refuse_query(q, reply->error.code, reply->error.text);
 		return;
 	}
 	struct message m = { .type = MESSAGE_EXPLAIN_REPLY, .request_id = q->request_id, .explained = reply->explained };
@@ -162,7 +168,7 @@ static void forget_peer(struct peer *p)
 		if (q->asker == p)
 			q->asker = nullptr;
 		if (q->asked == p->node)
-			refuse(q, ERR_UNAVAILABLE, "the mux or agent that was asked has lost its connection");
+			refuse_query(q, ERR_UNAVAILABLE, "the mux or agent that was asked has lost its connection");
 	}
 }
 

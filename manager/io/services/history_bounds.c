@@ -15,7 +15,7 @@ struct history_bounds {
 	struct addr_list reported; // those of the pass before, as a set
 };
 
-static void run(struct server *s)
+static void scan_histories(struct server *s)
 {
 	struct history_bounds *b = s->history_bounds;
 	const struct store *store = &s->machine.state.store;
@@ -37,7 +37,7 @@ static void run(struct server *s)
 	*b = (struct history_bounds){ .reported = b->found };
 }
 
-static void forget(struct server *s)
+static void forget_findings(struct server *s)
 {
 	addr_list_fini(&s->history_bounds->found);
 	addr_list_fini(&s->history_bounds->reported);
@@ -46,7 +46,7 @@ static void forget(struct server *s)
 
 const struct service history_bounds_hooks = {
 	SERVICE_STATE(history_bounds),
-	.second = run,
-	.end = forget,
-	.fini = forget,
+	.second = scan_histories,
+	.end = forget_findings,
+	.fini = forget_findings,
 };

@@ -39,7 +39,7 @@ int host_reports_copy(const struct node_status *status, struct node_status *ret_
 	return 0;
 }
 
-static void forget(struct node *node, const char *why)
+static void forget_report(struct node *node, const char *why)
 {
 	if (node->report != nullptr)
 		node_status_fini(&node->report->status);
@@ -47,7 +47,8 @@ static void forget(struct node *node, const char *why)
 	node->report = nullptr;
 }
 
-// Any status brings the troubles and the clock up to date. The rest comes from reports only, since the host compares with its last one.
+// Any status updates the alarms and the clock. The other fields come only from reports, because the host compares them
+// with its last report.
 static void on_status(struct node *node, const struct node_status *status)
 {
 	if (node->report == nullptr && node->role == ROLE_AGENT && status->is_report)
@@ -59,7 +60,7 @@ static void on_status(struct node *node, const struct node_status *status)
 	merged.n_troubles = status->n_troubles;
 	merged.troubles = status->troubles;
 	if (host_reports_copy(&merged, &merged) != 0) {
-		forget(node, nullptr);
+		forget_report(node, nullptr);
 		return;
 	}
 	node_status_fini(&r->status);
@@ -86,5 +87,5 @@ const struct node_status *host_reports_lookup(struct node *node)
 
 const struct service host_reports_hooks = {
 	.node_status = on_status,
-	.node_down = forget,
+	.node_down = forget_report,
 };

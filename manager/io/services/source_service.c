@@ -1,5 +1,6 @@
 #include "manager/io/services/source_service.h"
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/model/objects/spreading.h"
 #include "manager/io/peers/commands.h"
@@ -48,19 +49,17 @@ static bool plan_narrowing(const struct server *s, const struct node_info *mux, 
 static void propose_narrowings(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	struct state_command command = {};
-	struct error err = {};
-	int code = 0;
 	if (replica_n_pending(s->replica) > 0)
 		return;
-	for (uint32_t i = 0; code == 0 && i < store->muxes.n; i++) {
+	SCOPED(state_command_fini) struct state_command command = {};
+	struct error err = {};
+	for (uint32_t i = 0; i < store->muxes.n; i++) {
 		struct change put = { .key = object_key_of_name(OBJECT_MUX, store_mux(store, i)->name) };
-		if (plan_narrowing(s, store_mux(store, i), &put.node))
-			code = change_list_append(&command.changes, &put);
+		if (plan_narrowing(s, store_mux(store, i), &put.node) && change_list_append(&command.changes, &put) != 0)
+			break;
 	}
 	if (command.changes.n > 0 && server_propose(s, &command, on_result, s, &err) != 0)
 		on_result(&err, 0, s);
-	state_command_fini(&command);
 }
 
 static void on_ack(struct node *node)

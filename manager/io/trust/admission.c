@@ -1,4 +1,5 @@
-// Who is let in at a manager's two ports, and who may stay. Every manager decides by its own copy of the state.
+// Decides which connections a manager's two ports admit, and which may stay open. Every manager decides by its own copy
+// of the state.
 //
 // Open connections are reviewed when a revocation status changes, and when ca.crt does, which is checked twice a
 // second.
@@ -7,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/model/value_text.h"
 #include "manager/core/joining/tenant_rules.h"
@@ -44,7 +46,8 @@ static int check_revocation(const struct server *s, const struct certificate *c,
 	return code;
 }
 
-// The thief of an outgoing issuer can sign any identity, so it serves only those that the leader has yet to renew.
+// Returns true if the leader has yet to renew this identity's certificate. An outgoing issuer is accepted only for such
+// identities, because its thief could sign any identity.
 static bool awaits_renewal(const struct store *store, const struct identity *who)
 {
 	const struct grant *g = store_lookup_grant(store, who);
@@ -77,7 +80,7 @@ static bool has_left(const struct server *s, const struct identity *who)
 	       store_lookup_manager(&s->machine.state.store, id) == nullptr;
 }
 
-// A refused manager cannot ask whether it is still a member, so the reason says it.
+// A refused manager cannot ask whether it is still a member, so the error's reason says whether it was removed.
 static int check_certificate(const struct server *s, const struct conn *c, struct error *err)
 {
 	if (check_revocation(s, conn_certificate(c), err) == 0 && check_issuer(s, c, err) == 0)
@@ -111,8 +114,9 @@ static int check_room_of_tenant(const struct server *s, const struct certificate
 	                     TENANT_CONNS_MAX);
 }
 
-// A thief must not get a new certificate in another machine's name. Machines of `init` and `join` connect from their
-// own addresses, and a tenant's may be behind a NAT.
+// Checks the source address of a node with a certificate of an outgoing issuer, so that a thief cannot get a new
+// certificate in another machine's name. Machines of `init` and `join` connect from their own addresses, but a tenant's
+// machines may be behind a NAT.
 static int check_source(const struct peer *p, struct error *err)
 {
 	const struct store *store = &p->server->machine.state.store;
@@ -131,7 +135,7 @@ static int check_source(const struct peer *p, struct error *err)
 	return error_set(err, ERR_DENIED, "while its issuer is replaced, %s must connect from its own address", p->author);
 }
 
-static void refuse(struct peer *p, const struct error *err)
+static void refuse_peer(struct peer *p, const struct error *err)
 {
 	if (err->code == ERR_DENIED) {
 		p->server->admission->n_refused++;
@@ -157,12 +161,19 @@ static void note_admitted(struct peer *p)
 	refusals_on_admitted(p);
 }
 
+static int admit_peer(struct peer *p, struct error *err)
+{
+	TRY(check_certificate(p->server, p->conn, err));
+	TRY(check_source(p, err));
+	TRY(check_room_of_tenant(p->server, &p->certificate, err));
+	return shares_on_accept(p, err);
+}
+
 static void on_accept(struct peer *p)
 {
 	struct error err = {};
-	if (check_certificate(p->server, p->conn, &err) != 0 || check_source(p, &err) != 0 ||
-	    check_room_of_tenant(p->server, &p->certificate, &err) != 0 || shares_on_accept(p, &err) != 0) {
-		refuse(p, &err);
+	if (admit_peer(p, &err) != 0) {
+		refuse_peer(p, &err);
 		return;
 	}
 	last_seen_on_accept(p);
@@ -174,7 +185,7 @@ static void on_reuse(struct peer *p)
 {
 	struct error err = {};
 	if (check_open(p->server, p->conn, &err) != 0 || check_source(p, &err) != 0)
-		refuse(p, &err);
+		refuse_peer(p, &err);
 	else
 		note_admitted(p);
 }
@@ -212,8 +223,9 @@ bool admission_take_unknown(struct server *s)
 	return has_met_unknown;
 }
 
-// Numbers only rise. One that this manager has not seen yet may belong to a member that was added while this one was away: then its
-// configuration or another manager has to vouch for it. A leader that removes itself is heard until it has finished.
+// The numbers of managers only rise. An unknown higher number may belong to a member that was added while this manager
+// was away, so this manager's configuration or another manager must vouch for it. A leader that removes itself is heard
+// until it has finished.
 static int check_replica(struct server *s, uint64_t id, bool is_open, struct error *err)
 {
 	if (members_service_is_going_alone(s))
@@ -232,7 +244,6 @@ bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, v
 {
 	struct server *s = user;
 	struct error err = {};
-	char who[IDENTITY_TEXT_BYTES];
 	if (id == 0)
 		error_set(&err, ERR_DENIED, "the Raft port is for managers");
 	else if (!is_open && !certificate_is_valid(conn_certificate(c), server_clock_ms() / 1000))
@@ -240,7 +251,7 @@ bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, v
 		          certificate_state_name(conn_certificate(c), server_clock_ms() / 1000));
 	else if (check_open(s, c, &err) == 0 && check_replica(s, id, is_open, &err) == 0)
 		return true;
-	identity_format(&conn_certificate(c)->identity, who);
+	const char *who = IDENTITY_TEXT(&conn_certificate(c)->identity);
 	s->admission->n_refused_replicas++;
 	if (audit_service_refusal(s, who, conn_peer(c), "raft", &err))
 		log_warn("replica-refused", "peer=%s who=%s text=\"%s\"", conn_peer(c), who, err.text);
@@ -254,7 +265,7 @@ void admission_review(struct server *s)
 	struct error err = {};
 	for (struct peer *p = s->peers; p != nullptr; p = p->next)
 		if (p->state != PEER_CLOSING && check_open(s, p->conn, &err) != 0)
-			refuse(p, &err);
+			refuse_peer(p, &err);
 }
 
 void admission_on_applied(struct server *s, const struct change_list *changes)

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "common/tls/pki.h"
 #include "manager/io/peers/audit_service.h"
@@ -14,16 +14,15 @@
 
 enum { KEPT_CAS_MAX = 16, KEPT_TEXT_BYTES = (KEPT_CAS_MAX + 1) * FINGERPRINT_BYTES + 1 };
 
+SCOPED_PTR_DEFINE(struct credentials *, credentials_unref)
+
 // Writes ca.crt with this list, the present CAs (or only those with the given fingerprints), and `more`.
 static int write_authorities(struct server *s, const struct issuer_list *list, const char *only, const char *more,
                              struct error *err)
 {
-	char *text;
-	if (credentials_format_authorities(s->credentials, list, only, more, &text, err) != 0)
-		return err->code;
-	const int code = credentials_install_authorities(s->credentials, text, err);
-	memory_free(text);
-	return code;
+	SCOPED_MEMORY char *text = nullptr;
+	TRY(credentials_format_authorities(s->credentials, list, only, more, &text, err));
+	return credentials_install_authorities(s->credentials, text, err);
 }
 
 // The holder of the old issuer was an operator, and may have added a CA. So only the manager's own CA stays, and those
@@ -40,7 +39,8 @@ static int keep_authorities(struct server *s, const struct issuer_list *list, co
 	return write_authorities(s, list, kept, "", err);
 }
 
-// Its CA lets an operator assume any identity, as a copy of the issuer would.
+// Adds a CA to ca.crt. That needs issuer.share, because a CA of their own lets operators assume any identity, as a copy
+// of the issuer would.
 static int add_ca(struct server *s, const char *pem, struct error *err)
 {
 	struct certificate ca;
@@ -55,30 +55,23 @@ static int add_ca(struct server *s, const char *pem, struct error *err)
 	return write_authorities(s, credentials_issuers(s->credentials), nullptr, pem, err);
 }
 
-// Lets the issuer sign a certificate, and writes the fingerprint of the CA by which that one is valid.
+// Signs a trial certificate with the issuer, and writes the fingerprint of the CA by which that certificate is valid.
 static int find_ca_of(const struct server *s, const struct pki_pair *issuer, char *ret_ca, struct error *err)
 {
 	const uint64_t now_s = server_clock_ms() / 1000;
 	const struct pki_validity validity = { now_s - PKI_SKEW_S, now_s + PKI_SKEW_S };
 	const struct identity *who = &credentials_certificate(s->credentials)->identity;
-	struct pki_pair request = {};
-	struct credentials *probe = nullptr;
-	char *chain = nullptr;
-	char *authorities = nullptr;
-	int code = pki_make_request(&request, err);
-	if (code == 0)
-		code = pki_sign_request(issuer, who, request.certificate, &validity, &chain, err);
-	if (code == 0)
-		code = credentials_write_authorities(s->credentials, &authorities, err);
-	if (code == 0)
-		code = credentials_create(&(struct credentials_pem){ authorities, chain, request.key }, &probe, err);
-	if (code == 0 && !credentials_find_root(probe, ret_ca))
-		code = error_set(err, ERR_INVALID, "the new issuer is not valid by its ca.crt and its clock");
-	credentials_unref(probe);
-	memory_free(authorities);
-	memory_free(chain);
-	pki_pair_fini(&request);
-	return code;
+	SCOPED(pki_pair_fini) struct pki_pair request = {};
+	SCOPED_MEMORY char *chain = nullptr;
+	SCOPED_MEMORY char *authorities = nullptr;
+	SCOPED_PTR(credentials_unref) struct credentials *probe = nullptr;
+	TRY(pki_make_request(&request, err));
+	TRY(pki_sign_request(issuer, who, request.certificate, &validity, &chain, err));
+	TRY(credentials_write_authorities(s->credentials, &authorities, err));
+	TRY(credentials_create(&(struct credentials_pem){ authorities, chain, request.key }, &probe, err));
+	if (!credentials_find_root(probe, ret_ca))
+		return error_set(err, ERR_INVALID, "the new issuer is not valid by its ca.crt and its clock");
+	return 0;
 }
 
 // The issuer is written before ca.crt, because anantactl takes a newer ca.crt as the sign of a new issuer.
@@ -92,26 +85,23 @@ static int begin_replacing(struct server *s, const struct issuer_change *c, stru
 	char own_ca[FINGERPRINT_BYTES] = "";
 	if (c->key == nullptr || c->certificate == nullptr || certificate_parse(c->certificate, &next, nullptr) != 0)
 		return error_set(err, ERR_INVALID, "the request has no issuer");
-	if (find_ca_of(s, &issuer, ca, err) != 0)
-		return err->code;
+	TRY(find_ca_of(s, &issuer, ca, err));
 	if (!credentials_find_root(s->credentials, own_ca))
 		return error_set(err, ERR_CONFLICT, "its certificate is not valid by its own ca.crt");
 	struct named_issuer named = { .from_s = next.from_s };
 	memcpy(named.fingerprint, next.fingerprint, sizeof named.fingerprint);
 	const bool was_replacing = list.is_replacing;
 	const uint64_t n_departed = state->last_manager - state->store.managers.n;
-	if (issuer_list_begin(&list, &named, c->replaces_ca ? own_ca : "", n_departed, err) != 0)
-		return err->code;
+	TRY(issuer_list_begin(&list, &named, c->replaces_ca ? own_ca : "", n_departed, err));
 	if (strcmp(list.outgoing_ca, ca) == 0)
 		return error_set(err, ERR_CONFLICT, "the new issuer is signed by the CA that is being replaced");
-	if (pki_write_authority(s->config.issuer.dir, &issuer, err) != 0)
-		return err->code;
+	TRY(pki_write_authority(s->config.issuer.dir, &issuer, err));
 	if (was_replacing) // nodes may have certificates of the CA of the interrupted replacement
 		return write_authorities(s, &list, nullptr, "", err);
 	return keep_authorities(s, &list, own_ca, c->authorities, err);
 }
 
-// A second replacement may have begun since this one did.
+// Checks that the request is about the current issuer, because a second replacement may have begun meanwhile.
 static int check_same_replacement(const struct server *s, const struct issuer_change *c, struct error *err)
 {
 	struct certificate meant;
@@ -142,8 +132,7 @@ static int run_step(struct peer *p, const struct issuer_change *c, struct error 
 		return add_ca(s, c->authorities, err);
 	if (c->step == ISSUER_BEGIN)
 		return begin_replacing(s, c, err);
-	if (check_same_replacement(s, c, err) != 0)
-		return err->code;
+	TRY(check_same_replacement(s, c, err));
 	if (c->step == ISSUER_RENEW)
 		return issuer_reissue(&s->config.issuer, s->credentials, nullptr, server_clock_ms() / 1000, err);
 	return finish_replacing(s, c, err);

@@ -1,10 +1,11 @@
-// Which certificates are in use: the manager's own files, its open connections, and the last ones of people and programs, whose
-// connections are short. It is what this manager has seen since it started.
+// Tracks the certificates in use: the manager's own files, its open connections, and the latest certificates of people
+// and programs, whose connections are short. It covers only the time since this manager started.
 #include "manager/io/trust/last_seen.h"
 
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/tls/certificate_text.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -29,7 +30,7 @@ static bool is_node(const struct identity *who)
 	return who->role == IDENTITY_MUX || who->role == IDENTITY_AGENT;
 }
 
-// `peer`: ADDRESS:PORT, or "" of a file.
+// Makes the last-seen record of a certificate. `peer` is ADDRESS:PORT, or "" if the certificate comes from a file.
 static struct sighting last_seen_of(const struct certificate *c, const char *peer)
 {
 	struct sighting sighting = { .who = c->identity, .from_s = c->from_s, .until_s = c->until_s };
@@ -52,7 +53,8 @@ static struct reader_last_seen *find_reader(const struct sightings *all, const s
 	return nullptr;
 }
 
-// When all places are taken, that of the one that was not seen for longest. NULL: out of memory.
+// Returns a place for a new record. If all places are taken, it is that of the reader that has been absent for longest.
+// Returns NULL if out of memory.
 static struct reader_last_seen *make_room(struct sightings *all)
 {
 	struct reader_last_seen *oldest = nullptr;
@@ -128,7 +130,7 @@ struct page {
 	uint32_t n_to_skip;
 };
 
-static void add(struct page *page, struct sighting sighting)
+static void add_to_page(struct page *page, struct sighting sighting)
 {
 	struct message *m = page->reply;
 	if (page->n_to_skip > 0)
@@ -149,7 +151,8 @@ static const struct certificate *find_newest_certificate(const struct server *s,
 	return conn_certificate(raft);
 }
 
-// A gateway leaves a certificate behind with each renewal. Its end is no reason for alarm, so the list drops it then.
+// Returns true if the list omits a certificate because the same identity has a better one. A gateway leaves a
+// certificate behind with each renewal, whose expiry is no reason for alarm.
 static bool is_superseded(const struct sightings *all, const struct sighting *old)
 {
 	const struct certificate dates = { .from_s = old->from_s, .until_s = old->until_s };
@@ -175,21 +178,21 @@ static void add_managers(const struct server *s, struct page *page)
 	uint32_t n;
 	const struct certificate *authorities = credentials_authorities(s->credentials, &n);
 	for (uint32_t i = 0; i < n; i++)
-		add(page, last_seen_of(&authorities[i], ""));
+		add_to_page(page, last_seen_of(&authorities[i], ""));
 	if (s->config.issuer.dir[0] != '\0' && issuer_read_certificate(&s->config.issuer, &issuer, &(struct error){}) == 0)
-		add(page, last_seen_of(&issuer, ""));
-	add(page, last_seen_of(credentials_certificate(s->credentials), ""));
+		add_to_page(page, last_seen_of(&issuer, ""));
+	add_to_page(page, last_seen_of(credentials_certificate(s->credentials), ""));
 	for (uint32_t i = 0; i < store->managers.n; i++) {
 		const struct conn *c = replica_conn_of(s->replica, store_manager(store, i)->id);
 		if (c != nullptr)
-			add(page, last_seen_of(find_newest_certificate(s, c), conn_peer(c)));
+			add_to_page(page, last_seen_of(find_newest_certificate(s, c), conn_peer(c)));
 	}
 }
 
 void last_seen_send(struct peer *p, uint64_t request_id, uint32_t skip)
 {
 	const struct server *s = p->server;
-	struct message m = { .type = MESSAGE_SIGHTINGS_REPLY, .request_id = request_id };
+	SCOPED(message_fini) struct message m = { .type = MESSAGE_SIGHTINGS_REPLY, .request_id = request_id };
 	struct page page = { .reply = &m, .n_to_skip = skip };
 	struct error err = {};
 	m.sightings.items = memory_array(LAST_SEEN_PER_REPLY, sizeof *m.sightings.items);
@@ -204,13 +207,12 @@ void last_seen_send(struct peer *p, uint64_t request_id, uint32_t skip)
 			continue;
 		struct sighting node = last_seen_of(&other->certificate, conn_peer(other->conn));
 		node.issuer_generation = other->issuer_generation;
-		add(&page, node);
+		add_to_page(&page, node);
 	}
 	for (uint32_t i = 0; i < s->sightings->n; i++)
 		if (!is_superseded(s->sightings, &s->sightings->items[i].sighting))
-			add(&page, s->sightings->items[i].sighting);
+			add_to_page(&page, s->sightings->items[i].sighting);
 	(void)server_send(p, &m);
-	message_fini(&m);
 }
 
 const struct service last_seen_hooks = {

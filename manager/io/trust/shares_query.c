@@ -1,4 +1,4 @@
-// What each tenant uses of the leader and of the state's history and events, for `anantactl tenant list`.
+// Reports each tenant's use of the leader and of the state's history and events, for `anantactl tenant list`.
 #include "manager/io/trust/shares_query.h"
 
 #include "common/base/memory.h"
@@ -17,7 +17,7 @@ struct listing {
 	bool is_short; // of memory
 };
 
-// NULL: the tenant is not on this page.
+// Returns the tenant's row, and adds it if necessary. Returns NULL if the tenant is not on this page.
 static struct tenant_share *row_of(struct listing *l, const char *tenant)
 {
 	const struct grant *grant = l->sight.role == IDENTITY_TENANT ? l->sight.grant : nullptr;
@@ -32,7 +32,7 @@ static struct tenant_share *row_of(struct listing *l, const char *tenant)
 	return row;
 }
 
-static void collect(const struct server *s, struct listing *l)
+static void collect_rows(const struct server *s, struct listing *l)
 {
 	const struct cluster_state *state = server_readable_state(s);
 	const struct name_table *accounts = &s->shares->roles[IDENTITY_TENANT].accounts;
@@ -69,7 +69,7 @@ void shares_query_on_request(struct peer *p, struct message *request)
 	const uint32_t limit = r->limit != 0 && r->limit < SHARES_PER_REPLY ? r->limit : SHARES_PER_REPLY;
 	struct listing l = { .sight = peer_sight(p), .request = r, .n_most = (uint64_t)r->skip + limit };
 	struct message m = { .type = MESSAGE_SHARES_REPLY, .request_id = request->request_id };
-	collect(p->server, &l);
+	collect_rows(p->server, &l);
 	m.shares.items = l.is_short ? nullptr : memory_array(l.rows.n, sizeof *m.shares.items);
 	if (m.shares.items != nullptr) {
 		for (uint32_t i = r->skip; i < l.rows.n && m.shares.n < limit; i++)
