@@ -4,8 +4,8 @@
 #include "common/packet/encap.h"
 #include "mux/core/path/own_first.h"
 
-// A packet that was cut out of a large frame says so, as a card would say which of its rules it matches: hash.fdir has the frame's index in `kept`,
-// the packet's place in the frame and its length.
+// A packet that was cut out of a large frame is marked in the fields where a NIC would report a matching rule:
+// hash.fdir has the frame's index in `kept`, the packet's place in the frame and its length.
 #define IS_CUT RTE_MBUF_F_RX_FDIR_ID
 #define IS_STUB RTE_MBUF_F_RX_FDIR_FLX // its TCP checksum is that of a payload of zeros
 
@@ -38,7 +38,8 @@ static void leave_first(struct frame_uplink *u)
 	u->cut_pool = nullptr;
 }
 
-// Longer packets than the worker's buffers take (from a client with jumbo frames) lie in buffers like the frame's: the pipeline answers them.
+// Begins to cut a large frame into packets. If they are too long for the worker's buffers, as from a client with jumbo
+// frames, they get buffers from the frame's pool, so that the pipeline can answer them.
 static bool begin_cut(struct frame_uplink *u, const struct rte_mbuf *large)
 {
 	u->cut_pool = u->pool;
@@ -48,7 +49,8 @@ static bool begin_cut(struct frame_uplink *u, const struct rte_mbuf *large)
 	return large_cut_begin(&u->cut, large, u->cut_pool);
 }
 
-// An outer header of IPv6 can still make an IPv4 packet too long. With DF the pipeline then only answers, and the first packet's answer is enough.
+// Returns true if the frame's further packets need no payload in the pipeline. An outer IPv6 header can still make an
+// IPv4 packet too long. With DF the pipeline then only answers, and the answer to the first packet is enough.
 static bool may_cut_stubs(const struct frame_uplink *u)
 {
 	const struct segments *s = &u->cut.segments;
@@ -88,7 +90,7 @@ static uint16_t cut_next(struct frame_uplink *u, struct rte_mbuf **packets, uint
 	                        : large_cut_next(&u->cut, u->cut_pool, packets, n);
 }
 
-// Packets of the first frame, which is large.
+// Cuts up to n packets out of the first received frame, which is large, and returns their number.
 static uint16_t cut_first(struct frame_uplink *u, struct rte_mbuf **packets, uint16_t n)
 {
 	struct rte_mbuf *large = u->received[u->first];
@@ -172,19 +174,19 @@ struct joining {
 	uint8_t last_flags;
 };
 
-// Did the pipeline do nothing to a packet but to put so many bytes in front of it?
+// Returns true if the pipeline has only put n_bytes in front of a packet that was cut out of a large frame.
 static bool has_only_grown(const struct rte_mbuf *m, uint32_t n_bytes)
 {
 	return (m->ol_flags & IS_CUT) != 0 && m->nb_segs == 1 && m->data_len == (m->hash.fdir.hi & UINT16_MAX) + n_bytes;
 }
 
-// Where a packet's payload begins in its large frame. `s` describes the encapsulated packet.
+// Returns the offset of a packet's payload in its large frame. `s` describes the encapsulated packet.
 static uint32_t payload_offset(const struct rte_mbuf *m, const struct segments *s)
 {
 	return ETH_BYTES + (uint32_t)(s->headers_bytes - s->l3_off) + (m->hash.fdir.hi >> 16) * m->tso_segsz;
 }
 
-// False: it is not a packet of a large frame behind an outer header.
+// Reads the headers of an encapsulated packet of a large frame. Returns false for any other packet.
 static bool read_encapsulated(struct segments *s, const struct rte_mbuf *m)
 {
 	return (m->ol_flags & IS_CUT) != 0 &&
@@ -192,7 +194,8 @@ static bool read_encapsulated(struct segments *s, const struct rte_mbuf *m)
 	       s->outer_off != 0 && has_only_grown(m, (uint32_t)s->l3_off - ETH_BYTES);
 }
 
-// False: the pipeline has made something else of the stub. That must not leave, since it may quote the buffer's old bytes.
+// Copies the payload into a stub. Returns false if the pipeline has made another packet out of the stub. Such a packet
+// must not leave, since it may quote the buffer's old bytes.
 static bool fill_stub(const struct frame_uplink *u, struct rte_mbuf *m)
 {
 	struct segments s;
@@ -207,7 +210,8 @@ static bool fill_stub(const struct frame_uplink *u, struct rte_mbuf *m)
 	return true;
 }
 
-// May others be joined to this one? Not when its outer header says something (encap.h): that is of a packet.
+// Returns true if later packets may be joined to this one. They may not if its outer header carries a mark (encap.h),
+// since that applies to a single packet.
 static bool begin_joining(struct joining *j, struct rte_mbuf *m)
 {
 	const uint8_t *frame = rte_pktmbuf_mtod(m, const uint8_t *);
@@ -223,7 +227,7 @@ static bool begin_joining(struct joining *j, struct rte_mbuf *m)
 	return true;
 }
 
-// All in front of the packet but lengths and checksums.
+// Compares the Ethernet and outer IP headers of two packets, except for lengths and checksums.
 static bool has_same_outer(const uint8_t *a, const uint8_t *b)
 {
 	const uint8_t *ip = a + ETH_BYTES, *other = b + ETH_BYTES;
@@ -234,7 +238,7 @@ static bool has_same_outer(const uint8_t *a, const uint8_t *b)
 	return load16(ip) == load16(other) && memcmp(ip + 4, other + 4, 6) == 0 && load64(ip + 12) == load64(other + 12);
 }
 
-static bool join(struct joining *j, struct rte_mbuf *m)
+static bool join_packet(struct joining *j, struct rte_mbuf *m)
 {
 	const struct segments *s = &j->headers;
 	const uint8_t *frame = rte_pktmbuf_mtod(m, const uint8_t *);
@@ -250,7 +254,8 @@ static bool join(struct joining *j, struct rte_mbuf *m)
 	return true;
 }
 
-// Chains references to `part`, from `offset` on, until `m` is as long as its pkt_len. False: no buffer is left.
+// Chains references to `part`, from `offset` on, until `m` is as long as its pkt_len. Returns false if no buffer is
+// left.
 static bool attach_payload(struct rte_mbuf *m, struct rte_mbuf *part, uint32_t offset)
 {
 	struct rte_mbuf *last = m;
@@ -271,7 +276,7 @@ static bool attach_payload(struct rte_mbuf *m, struct rte_mbuf *part, uint32_t o
 	return true;
 }
 
-// False: no buffer is left.
+// Completes the headers of a joined frame, and attaches its payload. Returns false if no buffer is left.
 static bool end_joining(const struct frame_uplink *u, struct joining *j)
 {
 	struct rte_mbuf *m = j->first;
@@ -292,7 +297,7 @@ static void drop_unsent(struct rte_mbuf *m, struct frame_uplink_sent *sent)
 	rte_pktmbuf_free(m);
 }
 
-// In place; returns how many frames are left.
+// Joins the waiting packets in place, and returns the number of frames that are left.
 static uint16_t join_all(struct frame_uplink *u, struct frame_uplink_sent *sent)
 {
 	uint16_t n_left = 0;
@@ -301,7 +306,7 @@ static uint16_t join_all(struct frame_uplink *u, struct frame_uplink_sent *sent)
 		struct rte_mbuf *m = u->waiting[i++];
 		bool is_complete = (m->ol_flags & IS_STUB) == 0 || fill_stub(u, m);
 		if (is_complete && begin_joining(&j, m)) {
-			while (i < u->n_waiting && join(&j, u->waiting[i]))
+			while (i < u->n_waiting && join_packet(&j, u->waiting[i]))
 				i++;
 			is_complete = end_joining(u, &j);
 		}

@@ -80,7 +80,7 @@ static void review_leases(const struct updater *u)
 	long_work_end();
 }
 
-static void finish(struct updater *u, int code)
+static void finish_update(struct updater *u, int code)
 {
 	if (code == 0)
 		u->lease_version = u->update.lease_version;
@@ -98,20 +98,20 @@ static void finish(struct updater *u, int code)
 	updater_drop_parts(u);
 }
 
-// A step that names no next one is the last.
-static void run(struct updater *u, updater_step_fn step)
+// Runs a step, and finishes the update if the step fails or names no next one.
+static void run_step(struct updater *u, updater_step_fn step)
 {
 	u->next = nullptr;
 	const int code = step(u);
 	if (code != 0 || u->next == nullptr)
-		finish(u, code);
+		finish_update(u, code);
 }
 
 static void on_turn(uv_idle_t *turn)
 {
 	struct updater *u = (struct updater *)((char *)turn - offsetof(struct updater, turn));
 	uv_idle_stop(turn);
-	run(u, u->next);
+	run_step(u, u->next);
 }
 
 static int in_next_iteration(struct updater *u, updater_step_fn step)
@@ -131,9 +131,9 @@ static void on_worked(uv_work_t *work, int status)
 {
 	struct updater *u = work->data;
 	if (u->job_code != 0)
-		finish(u, u->job_code);
+		finish_update(u, u->job_code);
 	else
-		run(u, u->next);
+		run_step(u, u->next);
 }
 
 static int on_other_thread(struct updater *u, updater_step_fn job, updater_step_fn then)
@@ -173,8 +173,8 @@ static int catch_up(struct updater *u)
 	return 0;
 }
 
-// It waits for the workers, and a worker that hangs is the watchdog's finding.
-static int publish(struct updater *u)
+// Publishes the new tables, and waits for the workers. The watchdog reports a worker that hangs.
+static int publish_tables(struct updater *u)
 {
 	long_work_begin();
 	(void)workers_publish(u->parts.workers, u->tables.spare);
@@ -199,7 +199,7 @@ static void warn_of_ignored(uint32_t n_leases)
 		log_warn("leases-ignored", "n=%u text=\"of VIPs that have no SNAT DIPs here\"", n_leases);
 }
 
-static int build(struct updater *u)
+static int build_tables(struct updater *u)
 {
 	const struct tables_update update = tables_update_of(u);
 	uint32_t n_ignored = 0;
@@ -210,7 +210,8 @@ static int build(struct updater *u)
 
 static int await_withdrawal(struct updater *u)
 {
-	return are_routes_due(u) ? in_next_iteration(u, await_withdrawal) : on_other_thread(u, build, publish);
+	return are_routes_due(u) ? in_next_iteration(u, await_withdrawal)
+	                         : on_other_thread(u, build_tables, publish_tables);
 }
 
 static int assign_slots(struct updater *u)
@@ -227,8 +228,8 @@ static int assign_slots(struct updater *u)
 static int apply_objects(struct updater *u)
 {
 	bool is_done;
-	const int code = staged_update_apply(&u->staged, &u->store, UPDATER_SLICE, &is_done);
-	return code != 0 ? code : in_next_iteration(u, is_done ? assign_slots : apply_objects);
+	TRY(staged_update_apply(&u->staged, &u->store, UPDATER_SLICE, &is_done));
+	return in_next_iteration(u, is_done ? assign_slots : apply_objects);
 }
 
 static int apply_leases(struct updater *u)
@@ -240,7 +241,8 @@ static int apply_leases(struct updater *u)
 	return u->tables.snat.is_incomplete ? ERR_NO_MEMORY : 0;
 }
 
-// What the maps have retired is freed on the long way, which waits for the workers.
+// An update of a few leases takes a short way. Only the long way waits for the workers, so only that way frees the
+// memory that the SNAT maps have retired.
 void updater_apply(struct updater *u, struct update *whole)
 {
 	u->update = *whole;
@@ -249,10 +251,10 @@ void updater_apply(struct updater *u, struct update *whole)
 	u->is_busy = true;
 	const bool is_short =
 		!updater_has_objects(u) && u->update.leases.n <= UPDATER_SLICE && !snat_maps_should_collect(&u->tables.snat);
-	run(u, is_short ? apply_leases : apply_objects);
+	run_step(u, is_short ? apply_leases : apply_objects);
 }
 
-// ---- from what the mux finds out by itself ----
+// ---- from the mux's own findings ----
 
 bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool has_leader, struct mono_time now)
 {
@@ -302,7 +304,7 @@ void updater_avoid(struct updater *u, struct mono_time now)
 
 // ---- from the saved file ----
 
-static int read_file(struct updater *u)
+static int read_saved_state(struct updater *u)
 {
 	struct snat_image leases;
 	store_init(&u->loaded);
@@ -330,5 +332,5 @@ void updater_load(struct updater *u, const struct last_state *file)
 	staged_update_begin(&u->staged, true);
 	u->file = file;
 	u->is_busy = true;
-	(void)on_other_thread(u, read_file, adopt_loaded);
+	(void)on_other_thread(u, read_saved_state, adopt_loaded);
 }

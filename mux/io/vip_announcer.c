@@ -38,7 +38,7 @@ static enum vip_way way_of(const struct store *store, const struct ip_addr *vip)
 	return store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, vip) != nullptr ? VIP_DIVERTED : VIP_ROUTED;
 }
 
-// The slot's VIP if this mux can forward its packets, else NULL.
+// Returns the slot's VIP if this mux can forward its packets, and NULL otherwise.
 static const struct vip_config *served_vip(const struct vip_announcer_parts *p, uint32_t slot)
 {
 	const struct vip_slot *owner = &p->tables->slots.slots[slot];
@@ -56,7 +56,8 @@ static struct vip_service service_of(const struct vip_announcer_parts *p, const 
 	return live->endpoints[mux_tables_lookup_vip(live, vip)->slot].service;
 }
 
-// `vip` is NULL unless the mux is to answer for the slot's VIP. Those of the first configuration count as known.
+// Updates the slot's VIP in the segment. `vip` is NULL unless the mux is to answer for it. The VIPs of the first
+// configuration count as known.
 static void update_segment(struct vip_announcer *a, uint32_t slot, const struct ip_addr *vip)
 {
 	const struct vip_announcer_parts *p = &a->parts;
@@ -85,7 +86,7 @@ static uint8_t find_cover_bits(const struct vip_announcer *a, uint32_t slot, con
 
 // Updates the slot's VIP in the segment, and returns its route. A segment VIP has one only to carry the community of a
 // diversion or a black hole.
-static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
+static struct slot_route decide_route(struct vip_announcer *a, uint32_t slot)
 {
 	const struct vip_announcer_parts *p = &a->parts;
 	const struct vip_config *vip = served_vip(p, slot);
@@ -138,7 +139,7 @@ static int write_slice(struct vip_announcer *a, uint8_t protocol, struct error *
 	for (uint32_t i = 0; i < VIP_ANNOUNCER_SLICE && a->marked.n > 0; i++) {
 		const uint32_t slot = a->marked.items[--a->marked.n];
 		const struct slot_route old = a->routes[slot];
-		const struct slot_route wanted = a->routes[slot] = decide(a, slot);
+		const struct slot_route wanted = a->routes[slot] = decide_route(a, slot);
 		export_policy_release(&a->policy, old.vip.rules);
 		update_probes(a, slot, &wanted);
 		if (!a->renews && is_same(&old.vip, &wanted.vip))
@@ -209,16 +210,16 @@ int vip_announcer_restore(struct vip_announcer *a, struct error *err)
 	return code;
 }
 
-static void run(struct vip_announcer *a);
+static void announce_slice(struct vip_announcer *a);
 
 static void on_slice(uv_idle_t *idle)
 {
-	run(idle->data);
+	announce_slice(idle->data);
 }
 
 static void on_policy_offered(void *announcer)
 {
-	run(announcer);
+	announce_slice(announcer);
 }
 
 // Routes that are still to be replaced may need rules that no VIP has any more.
@@ -232,7 +233,7 @@ static void on_retry(uv_timer_t *timer)
 {
 	struct vip_announcer *a = timer->data;
 	if (!a->policy.has_overflowed) {
-		run(a);
+		announce_slice(a);
 		return;
 	}
 	sweep_policy(a);
@@ -242,7 +243,7 @@ static void on_retry(uv_timer_t *timer)
 }
 
 // The kernel may keep a request waiting while another program holds its routing lock.
-static void run(struct vip_announcer *a)
+static void announce_slice(struct vip_announcer *a)
 {
 	const enum node_state state = announcement_state(a->parts.announcement);
 	const uint8_t protocol = protocol_of(state);
@@ -273,7 +274,7 @@ static void run(struct vip_announcer *a)
 	uv_timer_start(&a->retry, on_retry, VIP_ANNOUNCER_RETRY_MS, 0);
 }
 
-static void mark(struct vip_announcer *a, uint32_t slot)
+static void mark_slot(struct vip_announcer *a, uint32_t slot)
 {
 	if (!a->routes[slot].is_marked)
 		a->marked.items[a->marked.n++] = (uint16_t)slot;
@@ -283,10 +284,10 @@ static void mark(struct vip_announcer *a, uint32_t slot)
 void vip_announcer_renew_all(struct vip_announcer *a)
 {
 	for (uint32_t slot = a->parts.tables->slots.n_high; slot-- > 0;)
-		mark(a, slot);
+		mark_slot(a, slot);
 	a->renews = true;
 	a->sets_all |= a->relays;
-	run(a);
+	announce_slice(a);
 }
 
 static void on_cover_spread(uv_timer_t *timer)
@@ -307,9 +308,9 @@ void vip_announcer_on_freed_slots(struct vip_announcer *a)
 {
 	const struct slot_list *freed = &a->parts.tables->slots.freed;
 	for (uint32_t i = 0; i < freed->n; i++)
-		mark(a, freed->items[i]);
+		mark_slot(a, freed->items[i]);
 	if (freed->n > 0)
-		run(a);
+		announce_slice(a);
 }
 
 // A VIP without a route may have lacked a gateway to a DIP that it no longer has.
@@ -321,10 +322,10 @@ void vip_announcer_on_change(struct vip_announcer *a, const struct tables_change
 			continue;
 		const bool is_on_segment = !ip_addr_is_unspecified(&a->known[slot]); // its election follows the backends
 		if (change->announces || is_on_segment || !a->routes[slot].is_announced)
-			mark(a, slot);
+			mark_slot(a, slot);
 	}
 	if (a->marked.n > 0)
-		run(a);
+		announce_slice(a);
 	else
 		segment_speaker_commit(a->parts.speaker); // keys or muxes may have changed
 }

@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/history.h"
 #include "common/model/vip.h"
 
@@ -101,7 +102,8 @@ uint32_t avoidance_count_reports(const struct avoidance *a, enum backend_fact fa
 
 // ---- hosts ----
 
-// A host that is lost stays so, whether a leader comes or goes.
+// Notes that a path to the host is lost. A host that is already lost stays lost, even if a leader comes or goes, which
+// changes the waits.
 static void note_loss(struct avoidance *a, const char *name, uint32_t family, uint64_t for_us,
                       const uint64_t waits_us[REACH_KINDS], struct mono_time now)
 {
@@ -131,7 +133,8 @@ static void note_losses(struct avoidance *a, struct path_probes *paths, uint64_t
 	}
 }
 
-// A mux can take its VIPs over before the usual wait has ended, and its own server's agent may not even have started.
+// Notes the muxes' hosts that have never answered. A mux can take its VIPs over before the usual wait has ended, and
+// its own server's agent may not even have started.
 static void note_awaited(struct avoidance *a, const struct store *store, const struct path_probes *paths,
                          struct mono_time now)
 {
@@ -231,7 +234,8 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 
 // ---- their DIPs ----
 
-// Over the family of its tunnel; NULL: its host is not avoided, or it is attached nowhere.
+// Returns how the DIP's host is reached over the family of the DIP's tunnel. Returns NULL if the host is not avoided,
+// or if the DIP is not attached.
 static const uint8_t *reach_of(const struct avoidance *a, const struct dip_info *dip)
 {
 	char name[NAME_BYTES] = "";
@@ -315,29 +319,29 @@ static bool has_any_of(const struct store *store, const struct vip_config *vip, 
 
 static int add_users(const struct store *store, const struct keyed_array *dips, struct tables_change *change)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && dips->n > 0 && i < store->vips.n; i++)
+	for (uint32_t i = 0; dips->n > 0 && i < store->vips.n; i++)
 		if (has_any_of(store, store_vip(store, i), dips))
-			code = tables_change_note_vip(change, &store_vip(store, i)->vip);
-	return code;
+			TRY(tables_change_note_vip(change, &store_vip(store, i)->vip));
+	return 0;
 }
 
-// Tables that come out the same are not built again, so this names more VIPs than it must.
+// Lists the avoided DIPs again, and notes the VIPs that may be affected. It may name more VIPs than necessary, since
+// tables that come out the same are not built again.
 static int renew_dips(struct avoidance *a, const struct store *store, struct tables_change *change)
 {
 	const struct backend_report *reports = a->avoided.reports.items;
-	int code = add_users(store, &a->avoided.dips, change);
+	const int code = add_users(store, &a->avoided.dips, change);
 	keyed_array_fini(&a->avoided.dips);
-	if (code == 0)
-		code = list_dips(a, store, &a->avoided.dips);
-	if (code == 0)
-		code = add_users(store, &a->avoided.dips, change);
-	for (uint32_t i = 0; code == 0 && i < a->avoided.reports.n; i++)
-		code = tables_change_note_vip(change, &reports[i].key.vip);
-	for (uint32_t i = 0; code == 0 && i < a->avoided.holder_vips.n; i++)
-		code = tables_change_note_vip(change, keyed_array_at(&a->avoided.holder_vips, i));
-	a->is_stale = code != 0;
-	return code;
+	if (code != 0)
+		return code;
+	TRY(list_dips(a, store, &a->avoided.dips));
+	TRY(add_users(store, &a->avoided.dips, change));
+	for (uint32_t i = 0; i < a->avoided.reports.n; i++)
+		TRY(tables_change_note_vip(change, &reports[i].key.vip));
+	for (uint32_t i = 0; i < a->avoided.holder_vips.n; i++)
+		TRY(tables_change_note_vip(change, keyed_array_at(&a->avoided.holder_vips, i)));
+	a->is_stale = false;
+	return 0;
 }
 
 int avoidance_collect(struct avoidance *a, const struct store *store, struct tables_change *change)

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/limits.h"
 #include "common/model/objects/machine.h"
 
-// What a probe is like, from what asks most of the path to what asks least.
+// The kinds of probes, from the most demanding to the least demanding.
 enum kind { KIND_FULL, KIND_SMALL, KIND_HOST, KINDS };
 
 #define COOKIE_KIND_SHIFT 24 // above the number of the path; the i-th copy of a train has the kind KINDS + i
@@ -50,13 +51,13 @@ static bool is_none(const struct pin_addr *a)
 	return (load64(a->bytes) | load64(a->bytes + 8)) == 0;
 }
 
-static void report(struct path_probes *p, struct probed_host *h)
+static void schedule_report(struct path_probes *p, struct probed_host *h)
 {
 	p->n_due += !h->is_due;
 	h->is_due = true;
 }
 
-// ---- which hosts there are ----
+// ---- the list of hosts ----
 
 static struct probed_host *host_at(const struct path_probes *p, uint32_t i)
 {
@@ -75,7 +76,7 @@ const struct probed_host *path_probes_lookup(const struct path_probes *p, const 
 	return lookup_host(p, host);
 }
 
-// Of both of its paths.
+// Returns the due steps of the host's two paths.
 static uint32_t *due_of(const struct path_probes *p, const struct probed_host *h)
 {
 	return &p->due[(h - host_at(p, 0)) * PATH_FAMILIES];
@@ -98,8 +99,8 @@ static struct pin_addr address_of(const struct path_probes *p, const struct node
 	return (struct pin_addr){ { 0 } };
 }
 
-// New paths are looked at one after the other.
-static int follow(struct path_probes *p, const struct node_info *node, uint32_t *n_new)
+// Adds a host, or updates its addresses. The first probes of new paths are spread over several steps.
+static int follow_host(struct path_probes *p, const struct node_info *node, uint32_t *n_new)
 {
 	char key[NAME_BYTES] = "";
 	const uint32_t n_before = p->hosts.n;
@@ -116,7 +117,7 @@ static int follow(struct path_probes *p, const struct node_info *node, uint32_t 
 		if (p->hosts.n == n_before && pin_addr_equal(&addr, &h->paths[i].host))
 			continue;
 		if (h->paths[i].state != PATH_UNKNOWN)
-			report(p, h);
+			schedule_report(p, h);
 		p->n_often -= h->paths[i].is_often;
 		p->has_loss_changed |= h->paths[i].loss.is_lossy;
 		p->n_new -= h->paths[i].is_new;
@@ -127,8 +128,9 @@ static int follow(struct path_probes *p, const struct node_info *node, uint32_t 
 	return 0;
 }
 
-// The last host takes its number. An answer that is on its way to that one is ignored, and must not count as a loss.
-static void forget(struct path_probes *p, const struct probed_host *h)
+// Removes a host, whose number goes to the last host. An answer that is on its way under the last host's old number is
+// ignored, and must not count as a loss.
+static void forget_host(struct path_probes *p, const struct probed_host *h)
 {
 	struct probed_host *last = host_at(p, p->hosts.n - 1);
 	p->n_due -= h->is_due;
@@ -153,15 +155,14 @@ static bool is_ip6_spare(const struct path_probes *p, const struct store *store)
 int path_probes_update(struct path_probes *p, const struct store *store)
 {
 	uint32_t n_new = 0;
-	int code = 0;
 	p->n_muxes = store->muxes.n;
 	p->skips_spare_ip6 = is_ip6_spare(p, store);
 	for (uint32_t i = p->hosts.n; i-- > 0;)
 		if (store_lookup_host(store, host_at(p, i)->name) == nullptr)
-			forget(p, host_at(p, i));
-	for (uint32_t i = 0; code == 0 && i < store->hosts.n; i++)
-		code = follow(p, store_host(store, i), &n_new);
-	return code;
+			forget_host(p, host_at(p, i));
+	for (uint32_t i = 0; i < store->hosts.n; i++)
+		TRY(follow_host(p, store_host(store, i), &n_new));
+	return 0;
 }
 
 bool path_probes_is_affected(const struct path_probes *p, const struct store *store, const struct tables_change *change)
@@ -173,19 +174,18 @@ int path_probes_change(struct path_probes *p, const struct store *store, const s
 {
 	const struct changed_host *hosts = change->hosts.items;
 	uint32_t n_new = 0;
-	int code = 0;
 	p->n_muxes = store->muxes.n;
 	if (change->is_all || p->skips_spare_ip6 != is_ip6_spare(p, store))
 		return path_probes_update(p, store);
-	for (uint32_t i = 0; code == 0 && i < change->hosts.n; i++) {
+	for (uint32_t i = 0; i < change->hosts.n; i++) {
 		const struct node_info *node = store_lookup_host(store, hosts[i].name);
 		const struct probed_host *h = lookup_host(p, hosts[i].name);
 		if (node != nullptr)
-			code = follow(p, node, &n_new);
+			TRY(follow_host(p, node, &n_new));
 		else if (h != nullptr)
-			forget(p, h);
+			forget_host(p, h);
 	}
-	return code;
+	return 0;
 }
 
 // ---- states ----
@@ -196,7 +196,8 @@ static bool awaits_range(const struct path_probes *p, const struct probed_host *
 	return p->owes_range && strcmp(h->name, p->range.end) >= 0;
 }
 
-// is_clear: the leader need not wait any more.
+// Sets a path's state, and schedules a report if one is due. `is_clear` says that the leader need not wait for the
+// outcome any longer.
 static void set_state(struct path_probes *p, struct probed_host *h, struct path *x, enum path_state state,
                       bool is_clear)
 {
@@ -208,7 +209,7 @@ static void set_state(struct path_probes *p, struct probed_host *h, struct path 
 	const bool is_often = x->is_used || state > PATH_REACHED || x->loss.is_lossy;
 	const bool is_left_to_range = x->state == PATH_UNKNOWN && state == PATH_REACHED && awaits_range(p, h);
 	if ((state != x->state && !is_left_to_range) || (is_clear && x->is_asked))
-		report(p, h);
+		schedule_report(p, h);
 	p->n_new -= x->is_new;
 	x->is_new = false;
 	p->is_warm |= p->n_new == 0;
@@ -218,17 +219,19 @@ static void set_state(struct path_probes *p, struct probed_host *h, struct path 
 	x->state = (uint8_t)state;
 }
 
-// Says what the counts come to; with an answer at the latest the path is one that works.
-static void settle(struct path_probes *p, struct probed_host *h, struct path *x, bool is_answered)
+// Derives a path's state from its counts of losses. After an answer, the path is in one of the states that work.
+static void settle_path(struct path_probes *p, struct probed_host *h, struct path *x, bool is_answered)
 {
 	const bool is_silent = x->n_lost == PATH_PROBES_DECISIVE;
 	enum path_state state = x->state;
 	if (is_silent)
 		state = PATH_SILENT;
+	else if (is_answered && x->n_dip_lost == PATH_PROBES_DECISIVE)
+		state = PATH_HOST_ONLY;
+	else if (is_answered && x->n_full_lost == PATH_PROBES_DECISIVE)
+		state = PATH_SMALL_ONLY;
 	else if (is_answered)
-		state = x->n_dip_lost == PATH_PROBES_DECISIVE    ? PATH_HOST_ONLY
-		        : x->n_full_lost == PATH_PROBES_DECISIVE ? PATH_SMALL_ONLY
-		                                                 : PATH_REACHED;
+		state = PATH_REACHED;
 	set_state(p, h, x, state, is_answered || is_silent);
 }
 
@@ -237,7 +240,8 @@ static void count_up(uint8_t *n)
 	*n = (uint8_t)(*n + (*n < PATH_PROBES_DECISIVE));
 }
 
-// Is it open what the losses mean? Where it is known that packets of full size, or to DIPs, do not arrive, as many losses in a row mean nothing new.
+// Returns true if more probes must show the meaning of the losses. If packets of full size, or packets to DIPs, are
+// known not to arrive, then the loss of those probes is nothing new.
 static bool is_open(const struct path *x)
 {
 	const uint8_t n_usual = x->state == PATH_HOST_ONLY ? 2 : x->state == PATH_SMALL_ONLY;
@@ -252,8 +256,9 @@ static uint32_t at_least(uint32_t a, uint32_t b)
 	return a > b ? a : b;
 }
 
-// So that each step has its share of the probes. Of idle paths a few in a step are nothing: where there are few, each has its turn sooner, and the
-// first connection to a host is not what finds out that it cannot be reached.
+// Returns the steps until the path's next probe, chosen so that each step has its share of the probes. A few probes of
+// idle paths in each step cost nothing. So with few hosts each path is probed sooner, and an unreachable host is found
+// before the first connection to it.
 static uint32_t steps_to_next(const struct path_probes *p, const struct path *x)
 {
 	const uint32_t longest = PATH_PROBES_IDLE_US / PATH_PROBES_STEP_US;
@@ -266,7 +271,8 @@ static uint32_t steps_to_next(const struct path_probes *p, const struct path *x)
 	return n_steps < longest ? n_steps : longest;
 }
 
-// When a path is looked at again that has just been sent a probe. An answer to a usual one may take longer than a step, one of many need not.
+// Returns the steps until a path that has just been sent a probe is checked again. The answer to a usual probe may take
+// longer than a step. An urgent probe is one of many, so it gets only one step.
 static uint32_t steps_to_loss(const struct path_probes *p, const struct path *x, bool is_urgent)
 {
 	if (x->state == PATH_SILENT && !is_urgent)
@@ -300,7 +306,8 @@ static bool keep_fast(struct path_probes *p, struct path *x)
 	return false;
 }
 
-// After all answers of a step, since copies may overtake each other. Returns the steps to the next probe.
+// Counts the losses of a train, and returns the steps until the next probe. It runs after all answers of a step, since
+// copies may overtake each other.
 static uint32_t count_train(struct path_probes *p, struct probed_host *h, struct path *x)
 {
 	const bool was_lossy = x->loss.is_lossy;
@@ -309,13 +316,14 @@ static uint32_t count_train(struct path_probes *p, struct probed_host *h, struct
 	x->n_copies = 0;
 	p->counters.copies_lost += n_lost;
 	p->has_loss_changed |= x->loss.is_lossy != was_lossy;
-	settle(p, h, x, false);
+	settle_path(p, h, x, false);
 	const uint32_t n_usual = steps_to_next(p, x);
 	return keep_fast(p, x) ? at_most(p->n_muxes / MUXES_PER_FAST_STEP, n_usual) : n_usual;
 }
 
-// Copies go where the probe goes, and before it: an agent infers lost routes from what it has answered last. They are small unless the
-// path is suspect, and then of full size, since bit errors hit long frames most.
+// Copies go to the probe's destination, and precede the probe, because an agent infers lost routes from the probe that
+// it answered last. They are small unless the path is suspect. Then they are of full size, since bit errors hit long
+// frames most.
 uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
                            uint32_t max)
 {
@@ -339,7 +347,7 @@ uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe,
 	return n;
 }
 
-// A copy that the mux could not send is not missing either.
+// Notes the answer to the i-th copy of a train. A copy that the mux could not send does not count as missing either.
 static void take_copy(struct path *x, const struct path_note *answer, uint32_t i)
 {
 	if (i < x->n_copies && answer->stamp_us == x->sent_us &&
@@ -387,7 +395,8 @@ uint32_t path_probes_source_round(struct path_probes *p, const struct path_note 
 	return n;
 }
 
-// After all answers of a step, as for a train. It changes *due, the step of the path's next probe.
+// Ends a round of the source test, and may change *due, the step of the path's next probe. Like count_train, it runs
+// after all answers of a step.
 static void count_sources(struct path_probes *p, struct path *x, bool had_train, uint32_t *due)
 {
 	const uint8_t verdict = x->sources.verdict;
@@ -464,7 +473,7 @@ static void note_loss(struct path_probes *p, struct probed_host *h, struct path 
 	p->has_lost |= x->n_missed >= PATH_PROBES_MISSED;
 	x->kind = (uint8_t)((x->kind + 1) % KINDS);
 	x->awaits = false;
-	settle(p, h, x, false);
+	settle_path(p, h, x, false);
 }
 
 uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct path_note *ret_probes, uint32_t max)
@@ -517,7 +526,7 @@ static void note_not_sent(struct path_probes *p, struct probed_host *h, uint32_t
 		return;
 	}
 	if (x->is_new && !awaits_range(p, h))
-		report(p, h); // the leader may have applied a range to a host that the mux did not know then
+		schedule_report(p, h); // the leader may have applied a range to a host that the mux did not know then
 	x->n_lost = x->n_missed = 0;
 	set_state(p, h, x, PATH_UNKNOWN, true);
 	due_of(p, h)[family] = step_of(now) + PATH_PROBES_USED_US / PATH_PROBES_STEP_US;
@@ -569,7 +578,7 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 	if (kind == KIND_SMALL)
 		path_loss_suspect(&x->loss);
 	x->kind = KIND_FULL;
-	settle(p, h, x, true);
+	settle_path(p, h, x, true);
 	const bool has_copies = x->n_copies > 0 || x->sources.sent != 0;
 	p->due[number] = step_of(now) + (is_open(x) || (has_copies && !x->awaits) ? 0 : steps_to_next(p, x));
 }
@@ -586,7 +595,7 @@ void path_probes_ask(struct path_probes *p, const char *host, struct mono_time n
 			continue;
 		is_asked = true;
 		if (x->is_asked)
-			continue; // it is being found out
+			continue; // the probes for an earlier query are under way
 		x->is_asked = true;
 		x->n_copies = 0;
 		x->awaits = false;
@@ -594,7 +603,7 @@ void path_probes_ask(struct path_probes *p, const char *host, struct mono_time n
 		due_of(p, h)[i] = step_of(now);
 	}
 	if (!is_asked)
-		report(p, h); // that nothing can be said
+		schedule_report(p, h); // the leader learns that the host has no path to probe
 }
 
 // ---- reports ----
@@ -693,7 +702,7 @@ bool path_probes_next_report(struct path_probes *p, struct host_path *ret_path)
 	return false;
 }
 
-// How bad a state is.
+// Returns the severity of a state. Worse states have higher ranks.
 static uint32_t rank_of(enum path_state state)
 {
 	static const uint8_t ranks[PATH_STATES] = {
@@ -707,7 +716,7 @@ static enum path_state worse_of(const struct host_path *path)
 	return rank_of(path->ip4) > rank_of(path->ip6) ? path->ip4 : path->ip6;
 }
 
-// Of equals the first by name.
+// Returns true if `a` has the worse state. Hosts with equal states are ordered by name.
 static bool is_listed_before(const struct host_path *a, const struct host_path *b)
 {
 	const uint32_t rank = rank_of(worse_of(a));

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
 
@@ -124,28 +125,26 @@ static int add_backend(struct noticed_vip *v, const struct role_source *from, co
 	return 0;
 }
 
-// A removed DIP has flows for as long as the history names it.
+// Adds the backends of an endpoint. That includes removed DIPs, which have flows for as long as the history names them.
 static int add_endpoint(struct noticed_vip *v, const struct role_source *from, const struct endpoint *e)
 {
 	const struct vip_entry *entry =
 		vip_lookup(from->tables, ref_in_tables(from->tables, &v->vip), be16_from(e->port), e->protocol);
 	if (entry == nullptr || vip_entry_has_nobody(entry))
 		return 0;
-	struct endpoint_use use = { .config = e, .entry = entry, .is_chosen = memory_array(entry->dips->n, sizeof(bool)) };
-	if (use.is_chosen == nullptr)
+	SCOPED_MEMORY bool *is_chosen = memory_array(entry->dips->n, sizeof *is_chosen);
+	if (is_chosen == nullptr)
 		return ERR_NO_MEMORY;
+	struct endpoint_use use = { .config = e, .entry = entry, .is_chosen = is_chosen };
 	find_choices(&use, from);
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < e->n_dips; i++)
-		code = add_backend(v, from, &use, &e->dips[i].dip);
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		TRY(add_backend(v, from, &use, &e->dips[i].dip));
 	const struct endpoint_history *h =
 		vip_history_lookup(store_lookup_history(from->store, &v->vip), e->protocol, e->port);
 	struct history_walk walk = {};
-	for (const struct ip_addr *dip;
-	     code == 0 && h != nullptr && (dip = endpoint_history_next_dip(h, &walk)) != nullptr;)
-		code = add_backend(v, from, &use, dip);
-	memory_free(use.is_chosen);
-	return code;
+	for (const struct ip_addr *dip; h != nullptr && (dip = endpoint_history_next_dip(h, &walk)) != nullptr;)
+		TRY(add_backend(v, from, &use, dip));
+	return 0;
 }
 
 static void inherit_sent_roles(struct noticed_vip *v, const struct noticed_vip *old)
@@ -230,7 +229,7 @@ static enum backend_role role_in_holder_vip(enum vip_presence presence, const st
 
 // ---- Notices ----
 
-// False: the backend gets no notice.
+// Writes the notice of a backend's role. Returns false if the backend gets no notice.
 static bool write_note(const struct role_source *from, const struct noticed_vip *v, struct noticed_backend *b,
                        uint32_t stamp, struct path_note *ret_note)
 {

@@ -21,7 +21,7 @@ static uint32_t home_of(const struct keyed_array *a, const uint8_t *key)
 	return (uint32_t)hash_mix64(hash) & a->mask;
 }
 
-// The key's place in the index, or the free one that it would take.
+// Returns the key's place in the index, or the free place that the key would take.
 static uint32_t place_of(const struct keyed_array *a, const void *key)
 {
 	uint32_t i = home_of(a, key);
@@ -36,7 +36,7 @@ void *keyed_array_lookup(const struct keyed_array *a, const void *key)
 	return found == 0 ? nullptr : keyed_array_at(a, found - 1);
 }
 
-static bool grow(struct keyed_array *a)
+static bool grow_array(struct keyed_array *a)
 {
 	const uint32_t capacity = a->capacity == 0 ? 4 : 2 * a->capacity;
 	uint32_t *index = memory_array(2 * (size_t)capacity, sizeof *index);
@@ -58,7 +58,7 @@ static bool grow(struct keyed_array *a)
 void *keyed_array_put(struct keyed_array *a, const void *key)
 {
 	void *item = keyed_array_lookup(a, key);
-	if (item != nullptr || (a->n == a->capacity && !grow(a)))
+	if (item != nullptr || (a->n == a->capacity && !grow_array(a)))
 		return item;
 	item = keyed_array_at(a, a->n++);
 	memset(item, 0, a->item_bytes);

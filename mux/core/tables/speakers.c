@@ -1,5 +1,7 @@
 #include "mux/core/tables/speakers.h"
 
+#include "common/base/scope.h"
+
 struct via_owner {
 	struct ip_addr via;
 	struct ip_addr dip;
@@ -93,7 +95,6 @@ void speakers_fini(struct speakers *s)
 // All removals come first, since an address can pass from one owner to another in one update.
 int speakers_update(struct speakers *s, const struct store *store, const struct tables_change *change)
 {
-	int code = 0;
 	if (s->is_filled != cluster_keys_have_node_keys(&store->keys)) {
 		speakers_fini(s);
 		return speakers_create(store, s);
@@ -104,13 +105,13 @@ int speakers_update(struct speakers *s, const struct store *store, const struct 
 		remove_dip(s, keyed_array_at(&change->dips, i));
 	for (uint32_t i = 0; i < change->hosts.n; i++)
 		remove_host(s, keyed_array_at(&change->hosts, i));
-	for (uint32_t i = 0; code == 0 && i < change->dips.n; i++)
-		code = insert_dip(s, keyed_array_at(&change->dips, i));
-	for (uint32_t i = 0; code == 0 && i < change->hosts.n; i++) {
+	for (uint32_t i = 0; i < change->dips.n; i++)
+		TRY(insert_dip(s, keyed_array_at(&change->dips, i)));
+	for (uint32_t i = 0; i < change->hosts.n; i++) {
 		const struct changed_host *host = keyed_array_at(&change->hosts, i);
-		code = insert_host(s, host->name, host->after);
+		TRY(insert_host(s, host->name, host->after));
 	}
-	return code;
+	return 0;
 }
 
 const struct speaker *speakers_lookup(const struct speakers *s, const struct pin_addr *addr)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 // The part of a struct change that the store uses.
 struct staged_change {
@@ -11,7 +12,7 @@ struct staged_change {
 	uint8_t bytes[];
 };
 
-static int push(struct staged_update *u, const struct store *store, struct change *c)
+static int push_change(struct staged_update *u, const struct store *store, struct change *c)
 {
 	const size_t size = store_object_bytes(store, c->key.kind);
 	const size_t n_bytes = offsetof(struct change, owned) + (c->is_delete || size == 0 ? sizeof c->owned : size);
@@ -31,7 +32,7 @@ static int push(struct staged_update *u, const struct store *store, struct chang
 	return 0;
 }
 
-static void pop(struct staged_update *u, struct change *ret_change)
+static void pop_change(struct staged_update *u, struct change *ret_change)
 {
 	struct staged_change *staged = u->first;
 	u->first = staged->next;
@@ -49,7 +50,7 @@ void staged_update_begin(struct staged_update *u, bool is_snapshot)
 void staged_update_fini(struct staged_update *u)
 {
 	for (struct change c; u->first != nullptr; change_fini(&c))
-		pop(u, &c);
+		pop_change(u, &c);
 	tables_change_fini(&u->change);
 	memory_free(u->is_named);
 	*u = (struct staged_update){};
@@ -74,18 +75,17 @@ static int note_named(struct staged_update *u, const struct store *store, const 
 
 int staged_update_add(struct staged_update *u, const struct store *store, struct change_list *part)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < part->n; i++) {
+	for (uint32_t i = 0; i < part->n; i++) {
 		struct change *c = &part->items[i];
 		c->is_delete = c->is_delete || (c->key.kind == OBJECT_DIP && c->dip.is_stopped); // a brief DIP cannot say so
-		code = u->is_snapshot ? note_named(u, store, &c->key) : tables_change_note(&u->change, store, c);
-		if (code == 0 && !(u->is_snapshot && store_holds(store, c)))
-			code = push(u, store, c);
+		TRY(u->is_snapshot ? note_named(u, store, &c->key) : tables_change_note(&u->change, store, c));
+		if (!u->is_snapshot || !store_holds(store, c))
+			TRY(push_change(u, store, c));
 	}
-	return code;
+	return 0;
 }
 
-// Looks at the store's next object.
+// Stages the deletion of the store's next object, unless the snapshot names it.
 static int delete_if_absent(struct staged_update *u, const struct store *store)
 {
 	struct change c;
@@ -93,7 +93,7 @@ static int delete_if_absent(struct staged_update *u, const struct store *store)
 	u->seeks_absent = store_walk(store, &u->cursor, &c);
 	if (!u->seeks_absent || (rank < u->n_ranks && u->is_named[rank]))
 		return 0;
-	return push(u, store, &(struct change){ .key = c.key, .is_delete = true });
+	return push_change(u, store, &(struct change){ .key = c.key, .is_delete = true });
 }
 
 int staged_update_apply(struct staged_update *u, struct store *store, uint32_t n_objects, bool *ret_is_done)
@@ -102,7 +102,7 @@ int staged_update_apply(struct staged_update *u, struct store *store, uint32_t n
 	for (; code == 0 && n_objects > 0 && u->seeks_absent; n_objects--)
 		code = delete_if_absent(u, store);
 	for (struct change c; code == 0 && n_objects > 0 && u->first != nullptr; n_objects--) {
-		pop(u, &c);
+		pop_change(u, &c);
 		code = store_apply(store, &c);
 		change_fini(&c);
 	}

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/packet/encap.h"
 
@@ -14,9 +15,9 @@ static bool runs_mux(const struct endpoint_view *v, const struct ip_addr *dip)
 	return attached != nullptr && store_lookup_mux(v->from->store, attached->host) != nullptr;
 }
 
-// A host that runs a mux, too, may have gone on serving on the other side of a partition, whatever the managers say.
-// Once they call it dead, that matters only if it answers again, or if this side is the one that is cut off:
-// the clients then come back before any probe does.
+// Returns true if a DIP that the managers have written off may have gone on serving on the other side of a partition,
+// as a host that also runs a mux can. Once the managers call the host dead, that matters only if it answers again, or
+// if this side is the one that is cut off: the clients then come back before any probe does.
 static bool may_serve_apart(const struct endpoint_view *v, const struct ip_addr *dip, const struct backend *b)
 {
 	if (!backend_is_written_off(v, dip))
@@ -48,7 +49,8 @@ struct dip_walk {
 	struct history_walk history;
 };
 
-// The DIPs of the configuration, and then those of the history, so some come several times. NULL after the last.
+// Returns the DIPs of the configuration and then those of the history, so some come several times. Returns NULL after
+// the last.
 static const struct ip_addr *next_dip(const struct endpoint_view *v, struct dip_walk *w)
 {
 	if (w->n_listed < v->from->config->n_dips)
@@ -115,6 +117,15 @@ struct draft {
 	uint16_t *stand_ins; // of each bucket, an index into `dips`
 };
 
+static void draft_fini(struct draft *d)
+{
+	memory_free(d->dips);
+	memory_free(d->backends);
+	memory_free(d->idx_of_owner);
+	memory_free(d->stand_ins);
+	owner_history_fini(&d->owners);
+}
+
 static int list_dips(struct draft *d)
 {
 	uint32_t n = 0;
@@ -144,7 +155,7 @@ static uint16_t idx_of(const struct draft *d, const struct ip_addr *dip)
 	return (uint16_t)(found - d->dips);
 }
 
-// Returns how many there are: the present DIPs, or those of the best rank.
+// Lists the present DIPs, or else those of the best rank, and returns their number.
 static uint32_t list_members(const struct draft *d, bool are_present, struct maglev_member *ret_members)
 {
 	uint32_t n = 0;
@@ -154,8 +165,9 @@ static uint32_t list_members(const struct draft *d, bool are_present, struct mag
 	return n;
 }
 
-// Agents ask an earlier owner about a new flow, unless the managers have said that it cannot answer. One that
-// has just returned with the leader may believe that it owns all buckets.
+// Returns true if an earlier owner of a bucket would swallow new flows. Agents ask such an owner about a new flow,
+// unless the managers have said that it cannot answer. An owner that has just returned with the leader may believe that
+// it owns all buckets.
 static bool would_swallow(const struct draft *d, uint16_t idx)
 {
 	const struct backend *b = &d->backends[idx];
@@ -172,10 +184,10 @@ static int fold_owners(struct draft *d, struct maglev_member *room)
 	const struct endpoint_view *v = &d->view;
 	const struct fold_options options = { .depth = FOLD_ALL_OR_PRESENT };
 	struct owner_history owners;
-	const int code = v->history != nullptr ? owner_history_fold(v->vip, v->history, &options, &owners)
-	                                       : owner_history_fold(&no_history, &of_config, &options, &owners);
-	if (code != 0)
-		return code;
+	if (v->history != nullptr)
+		TRY(owner_history_fold(v->vip, v->history, &options, &owners));
+	else
+		TRY(owner_history_fold(&no_history, &of_config, &options, &owners));
 	d->owners = owners;
 	d->idx_of_owner = memory_array(owners.n_dips, sizeof *d->idx_of_owner);
 	if (d->idx_of_owner == nullptr)
@@ -213,8 +225,8 @@ static bool has_lost_owner(const struct draft *d, uint32_t bucket)
 	return false;
 }
 
-// May packets go there, if only by a pin? TCP connections stay with a DIP whose probe fails or whose server stands by,
-// and other flows leave it.
+// Returns true if packets may go to the DIP, if only by a pin. TCP connections stay with a DIP whose probe fails or
+// whose server stands by, and other flows leave it.
 static bool takes_packets(const struct draft *d, uint32_t idx)
 {
 	const struct backend *b = &d->backends[idx];
@@ -298,39 +310,30 @@ static int fill_table(const struct draft *d, struct stand_in_table *t)
 	t->n_buckets = d->owners.n_buckets > d->n_stand_in_buckets ? d->owners.n_buckets : d->n_stand_in_buckets;
 	t->owners = memory_array(t->n_buckets, sizeof *t->owners);
 	t->dips = memory_array(d->n_dips, sizeof *t->dips);
-	uint16_t *places = memory_array(d->n_dips, sizeof *places);
-	const bool has_memory = t->owners != nullptr && t->dips != nullptr && places != nullptr;
-	for (uint32_t i = 0; has_memory && i < d->n_dips; i++) {
+	SCOPED_MEMORY uint16_t *places = memory_array(d->n_dips, sizeof *places);
+	if (t->owners == nullptr || t->dips == nullptr || places == nullptr)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < d->n_dips; i++) {
 		places[i] = (uint16_t)t->n_dips;
 		if (takes_packets(d, i))
 			t->dips[t->n_dips++] = d->dips[i];
 	}
-	if (has_memory)
-		fill_buckets(d, places, t);
-	memory_free(places);
-	return has_memory ? 0 : ERR_NO_MEMORY;
+	fill_buckets(d, places, t);
+	return 0;
 }
 
 int stand_in_table_build(const struct stand_in_source *from, struct stand_in_table *ret_table)
 {
-	struct draft d = { .view = backends_view(from) };
+	SCOPED(draft_fini) struct draft d = { .view = backends_view(from) };
 	backends_assess(&d.view);
 	*ret_table = (struct stand_in_table){};
-	struct maglev_member *room = memory_array(count_members(&d.view), sizeof *room);
-	int code = room != nullptr ? list_dips(&d) : ERR_NO_MEMORY;
-	if (code == 0)
-		code = fold_owners(&d, room);
-	if (code == 0)
-		code = choose_stand_ins(&d, room);
-	if (code == 0)
-		code = fill_table(&d, ret_table);
-	memory_free(room);
-	memory_free(d.dips);
-	memory_free(d.backends);
-	memory_free(d.idx_of_owner);
-	memory_free(d.stand_ins);
-	owner_history_fini(&d.owners);
-	return code;
+	SCOPED_MEMORY struct maglev_member *room = memory_array(count_members(&d.view), sizeof *room);
+	if (room == nullptr)
+		return ERR_NO_MEMORY;
+	TRY(list_dips(&d));
+	TRY(fold_owners(&d, room));
+	TRY(choose_stand_ins(&d, room));
+	return fill_table(&d, ret_table);
 }
 
 void stand_in_table_fini(struct stand_in_table *t)

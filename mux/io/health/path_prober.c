@@ -86,8 +86,8 @@ static void report_range(struct path_prober *p)
 	message_fini(&m);
 }
 
-// What is due, in as many messages as it takes.
-static void report(struct path_prober *p)
+// Reports the hosts that are due, in as many messages as it takes.
+static void report_due_hosts(struct path_prober *p)
 {
 	struct message m = { .type = MESSAGE_PATH_REPORT };
 	struct host_path path;
@@ -98,7 +98,7 @@ static void report(struct path_prober *p)
 		     has_more = path_probes_next_report(&p->paths, &path))
 			code = path_list_append(&m.paths, &path);
 		send_report(p, &m);
-		if (code != 0) { // what is lost with it comes with the next whole one
+		if (code != 0) { // the next whole report makes up for the loss
 			log_warn("hosts-not-reported", "text=\"out of memory\"");
 			break;
 		}
@@ -106,7 +106,8 @@ static void report(struct path_prober *p)
 	message_fini(&m);
 }
 
-// Hosts that are named stay so while they are lossy. Further ones take the places that become free.
+// Raises alarms for lossy hosts. A host keeps its alarm while it is lossy, and further hosts take the places that
+// become free.
 static void report_loss(struct path_prober *p)
 {
 	struct node_troubles *troubles = p->parts.troubles;
@@ -232,7 +233,8 @@ static void follow_roles(struct path_prober *p, const struct tables_change *chan
 
 // ---- probes ----
 
-// A ring that is full: the worker hangs, and all is lost.
+// Queues the probes and their copies for the worker. A full ring means that the worker hangs, and the probes then count
+// as lost.
 static void send_probes(struct path_prober *p, const struct path_note *probes, uint32_t n)
 {
 	struct path_notes *ring = &p->parts.workers->path_probes;
@@ -305,7 +307,7 @@ static void on_timer(uv_timer_t *timer)
 	if (n + n_pings + n_to_dips + n_notices > 0 && w->n > 0)
 		dpdk_poller_wake(&w->loops[0]->poller);
 	report_range(p);
-	report(p);
+	report_due_hosts(p);
 	if (p->paths.has_loss_changed || !mono_is_before(now, p->too_big_due))
 		report_too_big(p, now);
 	if (p->paths.has_loss_changed)
@@ -314,7 +316,7 @@ static void on_timer(uv_timer_t *timer)
 		p->parts.on_step(&p->paths, now, p->parts.user);
 }
 
-// ---- what the managers say ----
+// ---- messages of the managers ----
 
 void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change)
 {

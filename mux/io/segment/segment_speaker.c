@@ -41,7 +41,7 @@ static bool has_vips(const struct segment_speaker *s)
 	return s->segments[0].claims.n + s->segments[1].claims.n > 0;
 }
 
-// NULL: no pool says where it is announced.
+// Returns the VIP's configuration if a pool decides where it is announced, and NULL otherwise.
 static const struct vip_config *lookup_pool_vip(const struct segment_speaker *s, const struct ip_addr *vip)
 {
 	const struct vip_config *config = store_lookup_vip(s->parts.store, vip);
@@ -87,7 +87,7 @@ static void follow_overlaps(struct segment_speaker *s)
 }
 
 // Frames come first: after a pause of this thread, the peers' hellos are waiting in the ring.
-static void step(struct segment_speaker *s)
+static void step_segments(struct segment_speaker *s)
 {
 	struct segment_frame frame;
 	const struct mono_time now = now_of_clock();
@@ -112,7 +112,7 @@ static void step(struct segment_speaker *s)
 
 static void on_step(uv_timer_t *timer)
 {
-	step(timer->data);
+	step_segments(timer->data);
 }
 
 static void on_arrivals(uv_poll_t *poll, int status, int events)
@@ -120,7 +120,7 @@ static void on_arrivals(uv_poll_t *poll, int status, int events)
 	struct segment_speaker *s = poll->data;
 	eventfd_t n;
 	(void)eventfd_read(s->port.wake_fd, &n);
-	step(s);
+	step_segments(s);
 }
 
 // ---- troubles ----
@@ -174,7 +174,7 @@ static void review_groups(struct segment_speaker *s)
 		                   NODE_GROUPS_MAX);
 }
 
-// The first interface for want of which a VIP has no link; NULL: there is none.
+// Returns the first interface whose absence leaves a VIP without a link, or NULL.
 static const char *find_lacking_interface(const struct segment_speaker *s, const struct claims *claims)
 {
 	for (const struct claim *c = claims->items; c < claims->items + claims->n_high; c++) {
@@ -272,7 +272,7 @@ void segment_speaker_commit(struct segment_speaker *s)
 	workers_set_segment(s->parts.workers, has_vips(s) ? &s->port : nullptr);
 	if (has_vips(s) && !uv_is_active((uv_handle_t *)&s->review))
 		periodic_schedule(&s->review, on_review, REVIEW_MS);
-	step(s);
+	step_segments(s);
 }
 
 void segment_speaker_set_state(struct segment_speaker *s, enum node_state state)
@@ -282,7 +282,7 @@ void segment_speaker_set_state(struct segment_speaker *s, enum node_state state)
 	                                                              : HELLO_OUT;
 	for (int i = 0; i < 2; i++)
 		election_set_level(&s->segments[i].election, level);
-	step(s);
+	step_segments(s);
 }
 
 void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader)

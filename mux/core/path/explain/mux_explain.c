@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/packet/address_nat.h"
 #include "common/packet/sample_packet.h"
@@ -38,7 +39,7 @@ static struct mux_frame make_frame(struct mux_explainer *x, const struct mux_set
 	return (struct mux_frame){ .data = frame, .len = ETH_BYTES + sample_packet_write(frame + ETH_BYTES, &sample) };
 }
 
-// As the pipeline reads it.
+// Parses the packet as the pipeline does.
 static void read_packet(const struct mux_worker *w, const struct mux_tables *t, const struct mux_frame *f,
                         struct parsed *ret_parsed)
 {
@@ -98,7 +99,7 @@ static void copy_gate(struct gate *to, const struct gate *g, const struct vip_en
 	copy_dues(&to->own_dues[slot], &g->dues[slot]);
 }
 
-// ---- what came of it ----
+// ---- the outcome ----
 
 static void note_bucket(const struct mux_tables *t, const struct mux_frame *f, const struct parsed *p,
                         const struct vip_entry *e, uint64_t hash, struct explain_answer *a)
@@ -114,7 +115,8 @@ static void note_bucket(const struct mux_tables *t, const struct mux_frame *f, c
 	a->owner = addr_of(t->handles, vip_entry_dip(e, owner));
 }
 
-// For whom what is sent in a tunnel is. A DIP may have its packets sent to another address than its own.
+// Notes the DIP for which a tunnelled packet is meant. The tunnel's destination may differ, since a DIP may have its
+// packets sent to another address.
 static void note_dip(const struct mux_explainer *x, const struct mux_tables *t, const struct parsed *p, uint64_t hash,
                      struct explain_answer *a)
 {
@@ -225,7 +227,7 @@ void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const stru
 
 // ---- shares ----
 
-// In its place among the largest.
+// Inserts a DIP's share into the sorted list of the largest shares.
 static void insert_share(struct explain_answer *a, const struct explain_dip *share)
 {
 	uint32_t at = a->n_dips < EXPLAIN_DIPS_MAX ? a->n_dips++ : EXPLAIN_DIPS_MAX - 1;
@@ -246,13 +248,14 @@ void mux_explain_shares(const struct mux_tables *t, const struct explain_query *
 	if (e == nullptr || vip_entry_has_nobody(e))
 		return;
 	const uint32_t n = e->dips->n;
-	uint32_t *n_buckets = memory_array(n, sizeof *n_buckets);
-	for (uint32_t i = 0; n_buckets != nullptr && i < e->n_buckets; i++)
+	SCOPED_MEMORY uint32_t *n_buckets = memory_array(n, sizeof *n_buckets);
+	if (n_buckets == nullptr)
+		return;
+	for (uint32_t i = 0; i < e->n_buckets; i++)
 		n_buckets[vip_entry_bucket(e, i) / 2]++;
-	for (uint32_t i = 0; n_buckets != nullptr && i < n; i++) {
+	for (uint32_t i = 0; i < n; i++) {
 		const struct explain_dip share = { addr_of(t->handles, e->dips->items[i]), n_buckets[i] };
 		if (n_buckets[i] > 0)
 			insert_share(ret_answer, &share);
 	}
-	memory_free(n_buckets);
 }
