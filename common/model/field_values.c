@@ -1,4 +1,4 @@
-// What fields.h does with the values that a row describes.
+// Reads, compares, copies and checks the values that the rows of fields.h describe.
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -93,7 +93,7 @@ static bool is_number(const struct field *f)
 	return f->type <= FIELD_NOT || f->type == FIELD_RANGE;
 }
 
-// ---- of all fields of a struct ----
+// ---- operations on all fields of a struct ----
 
 void fields_set_defaults(const struct record *record, void *object)
 {
@@ -175,7 +175,7 @@ bool fields_equal(const struct record *record, const void *a, const void *b)
 	return true;
 }
 
-// Does the field have memory of its own? Two rows may speak of the same list: the first one takes care of it.
+// Returns true if the field owns allocated memory. If two rows describe the same list, the first row owns it.
 static bool owns_list(const struct field *f)
 {
 	return f->type == FIELD_LIST || f->type == FIELD_ADDRS || f->type == FIELD_ALLOW;
@@ -304,7 +304,7 @@ static int check_field(const struct field *f, const void *object, struct error *
 	case FIELD_BYTES:
 	case FIELD_UNKNOWN:
 	case FIELD_OWN:
-	case FIELD_RANGE: return 0; // what they may be is not a range
+	case FIELD_RANGE: return 0; // no range describes their valid values
 	}
 	return 0;
 }

@@ -1,6 +1,7 @@
 #include "common/model/typed_port.h"
 
 #include "common/base/quantity.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/traffic.h"
 #include "common/model/typed_addr.h"
@@ -29,7 +30,7 @@ int typed_port_parse(const char *text, uint16_t *ret_port, struct error *err)
 	return 0;
 }
 
-// Ends the text at the separator, and returns the rest. NULL: there is none.
+// Ends the text at the separator, and returns the rest. Returns nullptr if the text has no separator.
 static char *cut_at(char *text, const char *separator)
 {
 	char *at = strstr(text, separator);
@@ -70,22 +71,23 @@ int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct er
 	const bool is_all = last == nullptr && field_word_parse(all_ports, first) != nullptr;
 	if (is_all)
 		last = "65535";
-	if (typed_port_parse(is_all ? "1" : first, &p.first, err) != 0 ||
-	    (last != nullptr && typed_port_parse(last, &p.last, err) != 0) ||
-	    (protocol != nullptr && parse_transport(protocol, &p.protocol, err) != 0))
-		return ERR_INVALID;
+	TRY(typed_port_parse(is_all ? "1" : first, &p.first, err));
+	if (last != nullptr)
+		TRY(typed_port_parse(last, &p.last, err));
+	if (protocol != nullptr)
+		TRY(parse_transport(protocol, &p.protocol, err));
 	if (last != nullptr && p.last <= p.first)
 		return error_set(err, ERR_INVALID, "a range must ascend, got %u-%u", p.first, p.last);
 	if (target != nullptr && last != nullptr)
 		return error_set(err, ERR_INVALID,
 		                 "with a range, a server gets the port that the client asked for; omit :%.20s", target);
-	if (target != nullptr && typed_port_parse(target, &p.target, err) != 0)
-		return ERR_INVALID;
+	if (target != nullptr)
+		TRY(typed_port_parse(target, &p.target, err));
 	*ret_ports = p;
 	return 0;
 }
 
-// Returns the text behind "SCHEME://", or all of it.
+// Returns the text after "SCHEME://", or the whole text if it has no scheme.
 static const char *take_scheme(const char *text, struct typed_host *h)
 {
 	const size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
@@ -113,9 +115,10 @@ static int split_host(struct typed_host *h, struct error *err)
 		return error_set(err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", name);
 	char *port = cut_at(tail, ":");
 	const char *protocol = port != nullptr ? cut_at(port, "/") : nullptr;
-	if ((port != nullptr && typed_port_parse(port, &h->port, err) != 0) ||
-	    (protocol != nullptr && parse_transport(protocol, &h->protocol, err) != 0))
-		return ERR_INVALID;
+	if (port != nullptr)
+		TRY(typed_port_parse(port, &h->port, err));
+	if (protocol != nullptr)
+		TRY(parse_transport(protocol, &h->protocol, err));
 	h->has_addr = name[0] == '[' || (strchr(name, '.') != nullptr && name[strspn(name, "0123456789.")] == '\0');
 	if (name[0] == '[' && strchr(name, ':') == nullptr && strcmp(tail, "]") == 0 && port != nullptr) { // [10.0.0.1]:80
 		*tail = '\0';

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/tls/credentials.h"
 #include "common/tls/trusted_time.h"
 
@@ -19,7 +20,14 @@ struct cursor {
 	const char *end;
 };
 
-// False: no readable certificate follows, and the cursor needs no X509_free.
+// Frees the cursor's certificate, and clears the errors that the walk has left in OpenSSL's queue.
+static void cursor_fini(struct cursor *c)
+{
+	X509_free(c->x);
+	ERR_clear_error();
+}
+
+// Moves to the next certificate. Returns false if no readable certificate follows.
 static bool cursor_next(struct cursor *c)
 {
 	X509_free(c->x);
@@ -91,30 +99,26 @@ static bool find_renewal(struct cursor *c, const X509 *old, const X509 *ca, uint
 
 char *ca_renewal_update_chain(const char *chain, const char *authorities, const char *offered, uint64_t now_s)
 {
-	struct cursor issuer = { .end = chain };
-	struct cursor ca = { .end = authorities };
-	struct cursor new_issuer = { .end = offered };
-	struct cursor new_ca = { .end = offered };
-	const bool is_needed = find_issuer(&issuer) && !is_valid_at(issuer.x, now_s) && find_signer(&ca, issuer.x);
-	const bool is_offered =
-		is_needed && find_renewal(&new_issuer, issuer.x, ca.x, now_s) && find_renewal(&new_ca, ca.x, ca.x, now_s);
+	SCOPED(cursor_fini) struct cursor issuer = { .end = chain };
+	SCOPED(cursor_fini) struct cursor ca = { .end = authorities };
+	SCOPED(cursor_fini) struct cursor new_issuer = { .end = offered };
+	SCOPED(cursor_fini) struct cursor new_ca = { .end = offered };
+	if (!find_issuer(&issuer) || is_valid_at(issuer.x, now_s) || !find_signer(&ca, issuer.x))
+		return nullptr;
+	if (!find_renewal(&new_issuer, issuer.x, ca.x, now_s) || !find_renewal(&new_ca, ca.x, ca.x, now_s))
+		return nullptr;
 	const size_t size = strlen(chain) + 2 * strlen(offered) + sizeof "\n\n";
-	char *text = is_offered ? memory_array(size, 1) : nullptr;
+	char *text = memory_array(size, 1);
 	if (text != nullptr)
 		text_format(text, size, "%.*s%.*s\n%.*s\n", (int)(issuer.begin - chain), chain, cursor_length(&new_issuer),
 		            new_issuer.begin, cursor_length(&new_ca), new_ca.begin);
-	X509_free(issuer.x);
-	X509_free(ca.x);
-	X509_free(new_issuer.x);
-	X509_free(new_ca.x);
-	ERR_clear_error();
 	return text;
 }
 
 char *ca_renewal_update_authorities(const char *authorities, const char *chain, uint64_t now_s)
 {
-	struct cursor ca = { .end = authorities };
-	struct cursor new_ca = {};
+	SCOPED(cursor_fini) struct cursor ca = { .end = authorities };
+	SCOPED(cursor_fini) struct cursor new_ca = {};
 	bool is_offered = false;
 	while (!is_offered && cursor_next(&ca)) {
 		new_ca.end = chain;
@@ -125,36 +129,27 @@ char *ca_renewal_update_authorities(const char *authorities, const char *chain, 
 	if (text != nullptr)
 		text_format(text, size, "%.*s%.*s%s", (int)(ca.begin - authorities), authorities, cursor_length(&new_ca),
 		            new_ca.begin, ca.end);
-	X509_free(ca.x);
-	X509_free(new_ca.x);
-	ERR_clear_error();
 	return text;
 }
 
-// tls.crt comes last, so after a crash its old issuer makes all this happen again.
+// Writes tls.crt last. After a crash, the old issuer in that file makes the whole update run again.
 int ca_renewal_update_files(const char *dir, const char *offered, struct error *err)
 {
 	const uint64_t now_s = trusted_time_s();
-	char *authorities = nullptr;
-	char *chain = nullptr;
-	int code = credentials_read_text(dir, "ca.crt", &authorities, err);
-	if (code == 0)
-		code = credentials_read_text(dir, "tls.crt", &chain, err);
-	char *new_chain = code == 0 ? ca_renewal_update_chain(chain, authorities, offered, now_s) : nullptr;
-	char *new_authorities =
-		new_chain != nullptr ? ca_renewal_update_authorities(authorities, new_chain, now_s) : nullptr;
+	SCOPED_MEMORY char *authorities = nullptr;
+	SCOPED_MEMORY char *chain = nullptr;
+	TRY(credentials_read_text(dir, "ca.crt", &authorities, err));
+	TRY(credentials_read_text(dir, "tls.crt", &chain, err));
+	SCOPED_MEMORY char *new_chain = ca_renewal_update_chain(chain, authorities, offered, now_s);
+	if (new_chain == nullptr)
+		return 0;
+	SCOPED_MEMORY char *new_authorities = ca_renewal_update_authorities(authorities, new_chain, now_s);
 	if (new_authorities != nullptr)
-		code = credentials_write_text(dir, "ca.crt", new_authorities, false, err);
-	if (code == 0 && new_chain != nullptr)
-		code = credentials_write_text(dir, "tls.crt", new_chain, false, err);
-	memory_free(new_authorities);
-	memory_free(new_chain);
-	memory_free(chain);
-	memory_free(authorities);
-	return code;
+		TRY(credentials_write_text(dir, "ca.crt", new_authorities, false, err));
+	return credentials_write_text(dir, "tls.crt", new_chain, false, err);
 }
 
-// ---- making one ----
+// ---- making a renewal ----
 
 // The new dates include the old ones, so nothing is lost if this machine's clock turns out to be wrong. An issuer that
 // has expired begins a second later than before, which is how a list of issuers (issuer_list.h) recognises a newer one.
@@ -169,27 +164,19 @@ static struct pki_validity widen_validity(const X509 *x, const struct pki_validi
 int ca_renewal_sign(const struct pki_pair *ca, const char *issuer, uint64_t now_s, const struct pki_validity *wanted,
                     char **ret_chain, struct error *err)
 {
-	struct cursor old_issuer = { .end = issuer };
-	struct cursor old_ca = { .end = ca->certificate };
-	struct pki_pair signer = *ca;
-	char *new_ca = nullptr;
-	int code = 0;
+	SCOPED(cursor_fini) struct cursor old_issuer = { .end = issuer };
+	SCOPED(cursor_fini) struct cursor old_ca = { .end = ca->certificate };
 	if (!find_issuer(&old_issuer) || !cursor_next(&old_ca) || !has_signed(old_ca.x, old_issuer.x))
-		code = error_set(err, ERR_INVALID, "this CA has not signed the site's issuer");
-	else if (!has_signed(old_ca.x, old_ca.x))
-		code = error_set(err, ERR_INVALID, "this is an intermediate CA, which only the CA above it can renew");
-	if (code == 0 && !is_valid_at(old_ca.x, now_s)) {
-		const struct pki_validity validity = widen_validity(old_ca.x, wanted);
-		code = pki_sign_again(ca, old_ca.x, &validity, &new_ca, err);
+		return error_set(err, ERR_INVALID, "this CA has not signed the site's issuer");
+	if (!has_signed(old_ca.x, old_ca.x))
+		return error_set(err, ERR_INVALID, "this is an intermediate CA, which only the CA above it can renew");
+	struct pki_pair signer = *ca;
+	SCOPED_MEMORY char *new_ca = nullptr;
+	if (!is_valid_at(old_ca.x, now_s)) {
+		const struct pki_validity ca_validity = widen_validity(old_ca.x, wanted);
+		TRY(pki_sign_again(ca, old_ca.x, &ca_validity, &new_ca, err));
 		signer.certificate = new_ca;
 	}
-	if (code == 0) {
-		const struct pki_validity validity = widen_validity(old_issuer.x, wanted);
-		code = pki_sign_again(&signer, old_issuer.x, &validity, ret_chain, err);
-	}
-	memory_free(new_ca);
-	X509_free(old_issuer.x);
-	X509_free(old_ca.x);
-	ERR_clear_error();
-	return code;
+	const struct pki_validity validity = widen_validity(old_issuer.x, wanted);
+	return pki_sign_again(&signer, old_issuer.x, &validity, ret_chain, err);
 }

@@ -17,15 +17,15 @@ struct check {
 	uint64_t now_s;
 	struct credentials_faults *faults;
 	struct credentials_file files[CREDENTIALS_FILES];
-	X509_STORE *authorities; // NULL: there are none that can be used; likewise the others
+	X509_STORE *authorities; // this and the members below are null if their file cannot be used
 	X509 *certificate;
-	STACK_OF(X509) * chain; // intermediate ones
+	STACK_OF(X509) * chain; // the intermediate certificates
 	EVP_PKEY *key;
 };
 
-static void add(struct check *c, bool is_warning, const char *format, ...) __attribute__((format(printf, 3, 4)));
+static void add_fault(struct check *c, bool is_warning, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-static void add(struct check *c, bool is_warning, const char *format, ...)
+static void add_fault(struct check *c, bool is_warning, const char *format, ...)
 {
 	va_list args;
 	if (c->faults->n == CREDENTIALS_FAULTS_MAX)
@@ -43,7 +43,7 @@ static BIO *open_file(struct check *c, int file)
 {
 	if (c->files[file].text != nullptr)
 		return BIO_new_mem_buf(c->files[file].text, -1);
-	add(c, false, "%s", c->files[file].error.text);
+	add_fault(c, false, "%s", c->files[file].error.text);
 	return nullptr;
 }
 
@@ -65,7 +65,7 @@ static void read_authorities(struct check *c)
 	} else {
 		X509_STORE_free(store);
 		if (bio != nullptr)
-			add(c, false, "%s/ca.crt: contains no PEM certificate", c->dir);
+			add_fault(c, false, "%s/ca.crt: contains no PEM certificate", c->dir);
 	}
 	close_file(bio);
 }
@@ -80,7 +80,7 @@ static void read_certificate(struct check *c)
 		if (sk_X509_push(c->chain, x) == 0)
 			X509_free(x);
 	if (bio != nullptr && c->certificate == nullptr)
-		add(c, false, "%s/tls.crt: contains no PEM certificate", c->dir);
+		add_fault(c, false, "%s/tls.crt: contains no PEM certificate", c->dir);
 	close_file(bio);
 }
 
@@ -90,16 +90,16 @@ static void read_key(struct check *c)
 	if (bio != nullptr)
 		c->key = PEM_read_bio_PrivateKey(bio, nullptr, nullptr, nullptr);
 	if (bio != nullptr && c->key == nullptr)
-		add(c, false, "%s/tls.key: contains no PEM private key", c->dir);
+		add_fault(c, false, "%s/tls.key: contains no PEM private key", c->dir);
 	close_file(bio);
 }
 
-// ---- what they say ----
+// ---- their contents ----
 
 static void check_key(struct check *c)
 {
 	if (c->certificate != nullptr && c->key != nullptr && X509_check_private_key(c->certificate, c->key) != 1)
-		add(c, false, "%s/tls.key: is not the key of the certificate in tls.crt", c->dir);
+		add_fault(c, false, "%s/tls.key: is not the key of the certificate in tls.crt", c->dir);
 	ERR_clear_error();
 }
 
@@ -111,23 +111,23 @@ static void check_owner(struct check *c, const struct certificate *is)
 		return;
 	identity_format(c->owner, wanted);
 	if (is->identity.role == IDENTITY_NONE)
-		add(c, false, "%s/tls.crt: has no Ananta identity; this is %s, whose certificate names ananta:%s", c->dir,
-		    wanted, wanted);
+		add_fault(c, false, "%s/tls.crt: has no Ananta identity; this is %s, whose certificate names ananta:%s", c->dir,
+		          wanted, wanted);
 	else
-		add(c, false, "%s/tls.crt: is the certificate of %s, but the configuration is for %s", c->dir,
-		    certificate_format_owner(is, text), wanted);
+		add_fault(c, false, "%s/tls.crt: is the certificate of %s, but the configuration is for %s", c->dir,
+		          certificate_format_owner(is, text), wanted);
 }
 
-// `whose`: "" of the program's own.
+// Checks a certificate's dates. `whose` names the certificate in the message, and is "" for the program's own.
 static void check_dates(struct check *c, const struct certificate *is, const char *file, const char *whose)
 {
 	if (c->now_s >= is->until_s)
-		add(c, false, "%s/%s: %sexpired on %s", c->dir, file, whose, CERTIFICATE_TIME_TEXT(is->until_s));
+		add_fault(c, false, "%s/%s: %sexpired on %s", c->dir, file, whose, CERTIFICATE_TIME_TEXT(is->until_s));
 	else if (c->now_s < is->from_s)
-		add(c, false, "%s/%s: %sis not valid before %s", c->dir, file, whose, CERTIFICATE_TIME_TEXT(is->from_s));
+		add_fault(c, false, "%s/%s: %sis not valid before %s", c->dir, file, whose, CERTIFICATE_TIME_TEXT(is->from_s));
 	else if (c->now_s >= certificate_warn_s(is))
-		add(c, true, "%s/%s: %sexpires in %llu days, on %s; renew it", c->dir, file, whose,
-		    (unsigned long long)certificate_days_left(is, c->now_s), CERTIFICATE_TIME_TEXT(is->until_s));
+		add_fault(c, true, "%s/%s: %sexpires in %llu days, on %s; renew it", c->dir, file, whose,
+		          (unsigned long long)certificate_days_left(is, c->now_s), CERTIFICATE_TIME_TEXT(is->until_s));
 }
 
 static void check_chain_dates(struct check *c, const STACK_OF(X509) * chain)
@@ -141,7 +141,8 @@ static void check_chain_dates(struct check *c, const STACK_OF(X509) * chain)
 	}
 }
 
-// As a peer does it, but for the dates, which are looked at one by one. Managers are clients of each other, too.
+// Verifies the chain as a peer would, except for the dates, which check_dates checks for each certificate. A manager's
+// certificate needs both purposes, because managers are also clients of each other.
 static bool check_signature(struct check *c, const struct certificate *is, int purpose)
 {
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
@@ -153,17 +154,17 @@ static bool check_signature(struct check *c, const struct certificate *is, int p
 	if (is_good && purpose == X509_PURPOSE_SSL_CLIENT)
 		check_chain_dates(c, X509_STORE_CTX_get0_chain(context));
 	else if (!is_good && reason == X509_V_ERR_INVALID_PURPOSE)
-		add(c, false, "%s/tls.crt: may not be used by a %s (extended key usage)", c->dir,
-		    purpose == X509_PURPOSE_SSL_SERVER ? "server" : "client");
+		add_fault(c, false, "%s/tls.crt: may not be used by a %s (extended key usage)", c->dir,
+		          purpose == X509_PURPOSE_SSL_SERVER ? "server" : "client");
 	else if (!is_good)
-		add(c, false, "%s/tls.crt: is not signed by a CA in ca.crt, but by \"%s\": %s", c->dir,
-		    CERTIFICATE_NAME_TEXT(is->issuer), X509_verify_cert_error_string(reason));
+		add_fault(c, false, "%s/tls.crt: is not signed by a CA in ca.crt, but by \"%s\": %s", c->dir,
+		          CERTIFICATE_NAME_TEXT(is->issuer), X509_verify_cert_error_string(reason));
 	X509_STORE_CTX_free(context);
 	ERR_clear_error();
 	return is_good;
 }
 
-// Whatever else OpenSSL may have against them, like a key that is too short.
+// Loads the credentials to find any other reason for OpenSSL to refuse them, such as a key that is too short.
 static void check_loading(struct check *c)
 {
 	struct credentials *credentials;
@@ -174,7 +175,7 @@ static void check_loading(struct check *c)
 	if (credentials_load(c->dir, &credentials, &err) == 0)
 		credentials_unref(credentials);
 	else
-		add(c, false, "%s", err.text);
+		add_fault(c, false, "%s", err.text);
 }
 
 void credentials_check(const char *dir, const struct identity *owner, uint64_t now_s,
@@ -184,7 +185,8 @@ void credentials_check(const char *dir, const struct identity *owner, uint64_t n
 	struct stat s;
 	ret_faults->n = 0;
 	if (stat(dir, &s) != 0 && errno == ENOENT) {
-		add(&c, true, "%s: does not exist, so certificates were not checked; `anantactl pki issue` makes them", dir);
+		add_fault(&c, true, "%s: does not exist, so certificates were not checked; `anantactl pki issue` makes them",
+		          dir);
 		return;
 	}
 	credentials_read_files(dir, c.files);
@@ -192,7 +194,7 @@ void credentials_check(const char *dir, const struct identity *owner, uint64_t n
 	read_certificate(&c);
 	struct error ignored;
 	if (credentials_find_ignored(dir, &ignored))
-		add(&c, true, "%s", ignored.text);
+		add_fault(&c, true, "%s", ignored.text);
 	read_key(&c);
 	credentials_free_files(c.files);
 	check_key(&c);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
 
@@ -58,7 +59,8 @@ static int open_target(const char *dir, int link_fd)
 	return -1;
 }
 
-// Root copies these files, and a service's user owns their directory. That user's link must not bring it a secret.
+// Root copies these files, and a service's user owns their directory. That user must not be able to obtain a secret by
+// planting a symbolic link there.
 static int open_to_read(const char *dir, const char *path)
 {
 	const int fd = open(path, O_RDONLY | O_CLOEXEC | (geteuid() == 0 ? O_NOFOLLOW : 0));
@@ -77,31 +79,26 @@ static int read_text(const char *dir, const char *name, char **ret_text, size_t 
 {
 	char path[PATH_BYTES];
 	struct stat s;
-	if (name_file(dir, name, path, err) != 0)
-		return ERR_INVALID;
-	int fd = open_to_read(dir, path);
-	if (fd < 0 || fstat(fd, &s) != 0 || s.st_size > FILE_MAX_BYTES) {
-		int reason = fd < 0 ? errno : EFBIG;
-		if (fd >= 0)
-			close(fd);
-		return error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
+	TRY(name_file(dir, name, path, err));
+	const int fd = open_to_read(dir, path);
+	if (fd < 0)
+		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+	if (fstat(fd, &s) != 0 || s.st_size > FILE_MAX_BYTES) {
+		close(fd);
+		return error_set(err, ERR_IO, "%s: %s", path, strerror(EFBIG));
 	}
-	char *text = memory_array((size_t)s.st_size + 1, 1);
-	ssize_t n = text != nullptr ? read(fd, text, (size_t)s.st_size) : 0;
+	SCOPED_MEMORY char *text = memory_array((size_t)s.st_size + 1, 1);
+	const ssize_t n = text != nullptr ? read(fd, text, (size_t)s.st_size) : 0;
 	close(fd);
 	if (text == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (n < 0) {
-		memory_free(text);
+	if (n < 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(EIO));
-	}
 	const size_t n_text = unicode_remove_bom(text, (size_t)n);
 	// If only the end of a file is unreadable, its first certificates still work, and certificate_check_file warns.
-	if (strlen(text) < n_text && strstr(text, "-----BEGIN ") == nullptr) {
-		memory_free(text);
+	if (strlen(text) < n_text && strstr(text, "-----BEGIN ") == nullptr)
 		return error_set(err, ERR_INVALID, "%s: is UTF-16 or binary; save the file as UTF-8, in the PEM format", path);
-	}
-	*ret_text = text;
+	*ret_text = TAKE(text);
 	*ret_n = n_text;
 	*ret_mark = mark_of(&s);
 	return 0;
@@ -116,19 +113,19 @@ int credentials_read_text(const char *dir, const char *name, char **ret_text, st
 
 bool credentials_find_ignored(const char *dir, struct error *ret_warning)
 {
-	bool is_found = false;
-	for (int i = CREDENTIALS_FILE_AUTHORITIES; !is_found && i <= CREDENTIALS_FILE_CERTIFICATE; i++) {
+	for (int i = CREDENTIALS_FILE_AUTHORITIES; i <= CREDENTIALS_FILE_CERTIFICATE; i++) {
 		struct credentials_mark mark;
 		struct certificate first;
-		char *text = nullptr;
+		SCOPED_MEMORY char *text = nullptr;
 		size_t n = 0;
-		is_found = read_text(dir, credentials_file_names[i], &text, &n, &mark, nullptr) == 0 &&
-		           certificate_check_file(text, n, ret_warning) != 0 && certificate_parse(text, &first, nullptr) == 0;
-		if (is_found)
+		if (read_text(dir, credentials_file_names[i], &text, &n, &mark, nullptr) != 0)
+			continue;
+		if (certificate_check_file(text, n, ret_warning) != 0 && certificate_parse(text, &first, nullptr) == 0) {
 			(void)error_prefix(ret_warning, "%s/%s: ", dir, credentials_file_names[i]);
-		memory_free(text);
+			return true;
+		}
 	}
-	return is_found;
+	return false;
 }
 
 static bool has_file(const char *dir, const char *name)
@@ -149,18 +146,17 @@ static void read_file(const char *dir, int file, struct credentials_file *files)
 		          code == ERR_IO ? "; `anantactl pki issue` makes certificates" : "");
 }
 
-// Between the two moves of credentials_replace_files, the certificate of tls.key is the next one. That is read first, since it becomes tls.crt.
+// Between the two renames of credentials_replace_files, the certificate for tls.key is in tls.crt.next. That file is
+// read first, because it may be renamed to tls.crt at any time.
 static void read_certificate(const char *dir, struct credentials_file *files)
 {
-	char *next = nullptr;
+	SCOPED_MEMORY char *next = nullptr;
 	const bool is_between =
 		credentials_read_text(dir, NEXT_CERTIFICATE, &next, nullptr) == 0 && !has_file(dir, NEXT_KEY);
 	read_file(dir, CREDENTIALS_FILE_CERTIFICATE, files);
 	if (is_between) {
 		memory_free(files[CREDENTIALS_FILE_CERTIFICATE].text);
-		files[CREDENTIALS_FILE_CERTIFICATE].text = next;
-	} else {
-		memory_free(next);
+		files[CREDENTIALS_FILE_CERTIFICATE].text = TAKE(next);
 	}
 }
 
@@ -199,8 +195,8 @@ bool credentials_file_has_changed(const char *dir, int file, const struct creden
 
 // ---- writing ----
 
-// The new name is on the disk before anything else happens.
-static int move(const char *dir, const char *from, const char *to, struct error *err)
+// Renames a file, and returns only when the new name is on the disk.
+static int rename_durably(const char *dir, const char *from, const char *to, struct error *err)
 {
 	const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	const int code = fd >= 0 && renameat(fd, from, fd, to) == 0 && fsync(fd) == 0
@@ -216,32 +212,31 @@ int credentials_write_text(const char *dir, const char *name, const char *text, 
 	char new_name[NAME_BYTES];
 	char path[PATH_BYTES];
 	text_format(new_name, sizeof new_name, "%s.new", name);
-	if (name_file(dir, new_name, path, err) != 0)
-		return ERR_INVALID;
+	TRY(name_file(dir, new_name, path, err));
 	(void)unlink(path);
 	const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, is_secret ? 0600 : 0644);
+	if (fd < 0)
+		return error_set(err, ERR_IO, "%s/%s: %s", dir, name, strerror(errno));
 	const size_t n = strlen(text);
-	errno = fd >= 0 ? ENOSPC : errno; // of a write that is short
-	const bool is_written = fd >= 0 && write(fd, text, n) == (ssize_t)n && fsync(fd) == 0;
+	errno = ENOSPC; // a short write sets no errno
+	const bool is_written = write(fd, text, n) == (ssize_t)n && fsync(fd) == 0;
 	const int code = is_written ? 0 : error_set(err, ERR_IO, "%s/%s: %s", dir, name, strerror(errno));
-	if (fd >= 0)
-		close(fd);
-	return code != 0 ? code : move(dir, new_name, name, err);
+	close(fd);
+	return code != 0 ? code : rename_durably(dir, new_name, name, err);
 }
 
-// While the next key has its own name, the old pair is in place. From then on the next certificate is complete.
+// While tls.key.next exists, the old pair is in place. Once that file has been renamed, tls.crt.next is known to be
+// complete.
 int credentials_replace_files(const char *dir, const char *chain, const char *key, struct error *err)
 {
-	int code = credentials_write_text(dir, NEXT_KEY, key, true, err);
-	if (code == 0)
-		code = credentials_write_text(dir, NEXT_CERTIFICATE, chain, false, err);
-	if (code == 0)
-		code = move(dir, NEXT_KEY, credentials_file_names[CREDENTIALS_FILE_KEY], err);
-	return code != 0 ? code : move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], err);
+	TRY(credentials_write_text(dir, NEXT_KEY, key, true, err));
+	TRY(credentials_write_text(dir, NEXT_CERTIFICATE, chain, false, err));
+	TRY(rename_durably(dir, NEXT_KEY, credentials_file_names[CREDENTIALS_FILE_KEY], err));
+	return rename_durably(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], err);
 }
 
 void credentials_finish_replacing(const char *dir)
 {
 	if (has_file(dir, NEXT_CERTIFICATE) && !has_file(dir, NEXT_KEY))
-		(void)move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], nullptr);
+		(void)rename_durably(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], nullptr);
 }

@@ -1,18 +1,16 @@
 #include "common/tls/issuer.h"
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/tls/ca_renewal.h"
 #include "common/tls/pki.h"
 
 int issuer_read_certificate(const struct issuer *issuer, struct certificate *ret_certificate, struct error *err)
 {
-	char *pem;
-	int code = credentials_read_text(issuer->dir, "ca.crt", &pem, err);
-	if (code != 0)
-		return code;
-	code = certificate_parse(pem, ret_certificate, err);
-	memory_free(pem);
-	return code == 0 ? 0 : error_prefix(err, "%s/ca.crt: ", issuer->dir);
+	SCOPED_MEMORY char *pem = nullptr;
+	TRY(credentials_read_text(issuer->dir, "ca.crt", &pem, err));
+	if (certificate_parse(pem, ret_certificate, err) != 0)
+		return error_prefix(err, "%s/ca.crt: ", issuer->dir);
+	return 0;
 }
 
 bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, uint64_t now_s)
@@ -43,50 +41,40 @@ int issuer_sign(const struct issuer *issuer, const struct identity *who, const c
 int issuer_sign_server(const struct issuer *issuer, const struct identity *who, const char *names, const char *request,
                        uint64_t now_s, uint64_t not_before_s, char **ret_chain, struct error *err)
 {
-	struct pki_pair authority = {};
+	SCOPED(pki_pair_fini) struct pki_pair authority = {};
 	const uint64_t from_s = now_s - (issuer->life_s / 10 < PKI_SKEW_S ? issuer->life_s / 10 : PKI_SKEW_S);
 	const struct pki_validity validity = { from_s > not_before_s ? from_s : not_before_s, now_s + issuer->life_s };
-	int code = pki_read_authority(issuer->dir, &authority, err);
-	if (code == 0)
-		code = pki_sign_server_request(&authority, who, names, request, &validity, ret_chain, err);
-	pki_pair_fini(&authority);
-	return code;
+	TRY(pki_read_authority(issuer->dir, &authority, err));
+	return pki_sign_server_request(&authority, who, names, request, &validity, ret_chain, err);
 }
 
 int issuer_reissue(const struct issuer *issuer, struct credentials *own, const char *authorities, uint64_t now_s,
                    struct error *err)
 {
-	struct pki_pair request = {};
-	char *chain = nullptr;
-	int code = pki_make_request(&request, err);
-	if (code == 0)
-		code = issuer_sign(issuer, &credentials_certificate(own)->identity, request.certificate, now_s, 0, &chain, err);
-	if (code == 0)
-		code = credentials_install(own, &(struct credentials_pem){ authorities, chain, request.key }, err);
-	memory_free(chain);
-	pki_pair_fini(&request);
-	return code;
+	SCOPED(pki_pair_fini) struct pki_pair request = {};
+	SCOPED_MEMORY char *chain = nullptr;
+	TRY(pki_make_request(&request, err));
+	TRY(issuer_sign(issuer, &credentials_certificate(own)->identity, request.certificate, now_s, 0, &chain, err));
+	return credentials_install(own, &(struct credentials_pem){ authorities, chain, request.key }, err);
 }
 
-// The manager's own chain has the issuer's renewed certificate first, since it came with a handshake.
+// Copies the issuer's renewed certificate from the manager's own chain into the issuer's directory. The chain gets that
+// certificate first, through a handshake.
 static int follow_ca_renewal(const struct issuer *issuer, const struct credentials *own, uint64_t now_s,
                              struct error *err)
 {
-	struct error unread = {}; // signing reports that
-	char *present = nullptr;
-	char *authorities = nullptr;
-	char *offered = nullptr;
-	char *renewed = nullptr;
-	if (credentials_read_text(issuer->dir, "ca.crt", &present, &unread) == 0 &&
-	    credentials_read_text(credentials_dir(own), "ca.crt", &authorities, &unread) == 0 &&
-	    credentials_read_text(credentials_dir(own), "tls.crt", &offered, &unread) == 0)
-		renewed = ca_renewal_update_chain(present, authorities, offered, now_s);
-	const int code = renewed != nullptr ? credentials_write_text(issuer->dir, "ca.crt", renewed, false, err) : 0;
-	memory_free(renewed);
-	memory_free(offered);
-	memory_free(authorities);
-	memory_free(present);
-	return code;
+	struct error unread = {}; // signing reports unreadable files
+	SCOPED_MEMORY char *present = nullptr;
+	SCOPED_MEMORY char *authorities = nullptr;
+	SCOPED_MEMORY char *offered = nullptr;
+	if (credentials_read_text(issuer->dir, "ca.crt", &present, &unread) != 0)
+		return 0;
+	if (credentials_read_text(credentials_dir(own), "ca.crt", &authorities, &unread) != 0)
+		return 0;
+	if (credentials_read_text(credentials_dir(own), "tls.crt", &offered, &unread) != 0)
+		return 0;
+	SCOPED_MEMORY char *renewed = ca_renewal_update_chain(present, authorities, offered, now_s);
+	return renewed != nullptr ? credentials_write_text(issuer->dir, "ca.crt", renewed, false, err) : 0;
 }
 
 int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint64_t now_s, bool *ret_is_renewed,
@@ -95,9 +83,8 @@ int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint6
 	*ret_is_renewed = false;
 	if (!issuer_finds_due(issuer, credentials_certificate(own), now_s))
 		return 0;
-	int code = follow_ca_renewal(issuer, own, now_s, err);
-	if (code == 0)
-		code = issuer_reissue(issuer, own, nullptr, now_s, err);
-	*ret_is_renewed = code == 0;
-	return code;
+	TRY(follow_ca_renewal(issuer, own, now_s, err));
+	TRY(issuer_reissue(issuer, own, nullptr, now_s, err));
+	*ret_is_renewed = true;
+	return 0;
 }

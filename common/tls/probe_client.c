@@ -18,7 +18,7 @@ struct probe_client {
 	bool is_ready;
 };
 
-// In the place of building a chain whose verdict nobody reads.
+// Accepts every certificate, so that OpenSSL does not build a chain whose verdict nobody reads.
 static int accept_any(X509_STORE_CTX *store, void *unused)
 {
 	return 1;
@@ -86,8 +86,9 @@ void probe_client_destroy(struct probe_client *c)
 	memory_free(c);
 }
 
-// Of a call that returned no success: 0 when it only waits for the server. OpenSSL's own texts are not loaded (algorithms.c).
-static int explain(const struct probe_client *c, int result, struct error *err)
+// Turns the result of a failed OpenSSL call into an error. Returns 0 if the call only waits for the server. OpenSSL's
+// own error texts are not loaded (algorithms.c).
+static int explain_failure(const struct probe_client *c, int result, struct error *err)
 {
 	int kind = SSL_get_error(c->ssl, result);
 	int reason = ERR_GET_REASON(ERR_peek_error());
@@ -122,7 +123,7 @@ int probe_client_receive(struct probe_client *c, const uint8_t *bytes, size_t n,
 		return 0;
 	int result = SSL_do_handshake(c->ssl);
 	c->is_ready = result == 1;
-	return c->is_ready ? 0 : explain(c, result, err);
+	return c->is_ready ? 0 : explain_failure(c, result, err);
 }
 
 bool probe_client_is_ready(const struct probe_client *c)
@@ -134,14 +135,14 @@ int probe_client_read(struct probe_client *c, uint8_t *buf, size_t size, size_t 
 {
 	ERR_clear_error();
 	*ret_n = 0;
-	return SSL_read_ex(c->ssl, buf, size, ret_n) == 1 ? 0 : explain(c, 0, err);
+	return SSL_read_ex(c->ssl, buf, size, ret_n) == 1 ? 0 : explain_failure(c, 0, err);
 }
 
 int probe_client_write(struct probe_client *c, const uint8_t *bytes, size_t n, struct error *err)
 {
 	size_t n_written;
 	ERR_clear_error();
-	return SSL_write_ex(c->ssl, bytes, n, &n_written) == 1 ? 0 : explain(c, 0, err);
+	return SSL_write_ex(c->ssl, bytes, n, &n_written) == 1 ? 0 : explain_failure(c, 0, err);
 }
 
 void probe_client_close(struct probe_client *c)

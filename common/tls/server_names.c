@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
 #include "common/model/typed_addr.h"
@@ -13,6 +14,8 @@
 #define LABEL_CHARACTERS DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
 
 enum { LABEL_MAX = 63 };
+
+SCOPED_PTR_DEFINE(GENERAL_NAMES *, GENERAL_NAMES_free)
 
 // A last label of digits marks a mistyped address.
 static bool is_dns_name(const char *name)
@@ -66,23 +69,20 @@ static bool format_name(int type, const ASN1_STRING *value, char *buf)
 
 int server_names_read(const X509 *x509, char buf[SERVER_NAMES_BYTES], struct error *err)
 {
-	GENERAL_NAMES *all = X509_get_ext_d2i(x509, NID_subject_alt_name, nullptr, nullptr);
+	SCOPED_PTR(GENERAL_NAMES_free) GENERAL_NAMES *all = X509_get_ext_d2i(x509, NID_subject_alt_name, nullptr, nullptr);
 	uint32_t n = 0;
-	int code = 0;
 	buf[0] = '\0';
-	for (int i = 0; code == 0 && i < sk_GENERAL_NAME_num(all); i++) {
+	for (int i = 0; i < sk_GENERAL_NAME_num(all); i++) {
 		char name[SERVER_NAME_BYTES];
 		int type;
 		const ASN1_STRING *value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(all, i), &type);
 		if (type != GEN_IPADD && type != GEN_DNS)
 			continue;
 		if (++n > LIMIT_SERVER_NAMES)
-			code = refuse_count(err);
-		else if (!format_name(type, value, name))
-			code = error_set(err, ERR_INVALID, "the certificate has a malformed address or DNS name");
-		else
-			text_format(buf + strlen(buf), SERVER_NAMES_BYTES - strlen(buf), "%s%s", n > 1 ? "," : "", name);
+			return refuse_count(err);
+		if (!format_name(type, value, name))
+			return error_set(err, ERR_INVALID, "the certificate has a malformed address or DNS name");
+		text_format(buf + strlen(buf), SERVER_NAMES_BYTES - strlen(buf), "%s%s", n > 1 ? "," : "", name);
 	}
-	GENERAL_NAMES_free(all);
-	return code;
+	return 0;
 }

@@ -3,16 +3,17 @@
 #include <string.h>
 
 #include "common/base/check.h"
+#include "common/base/scope.h"
 #include "common/base/yield.h"
 #include "common/model/limits.h"
 #include "common/model/vip.h"
 #include "common/wire/pb_model.h"
 #include "common/wire/pb_unknown.h"
 
-// Where the field is in a message of this type. Rows and messages mostly have their fields in the same order: `hint` is the place behind
-// the one that was found last.
-static const ProtobufCFieldDescriptor *find(const ProtobufCMessageDescriptor *type, const struct field *f,
-                                            unsigned *hint)
+// Returns the descriptor of the field in a message of this type. Rows and messages mostly list their fields in the same
+// order, so `hint` keeps the index after the last field found.
+static const ProtobufCFieldDescriptor *find_descriptor(const ProtobufCMessageDescriptor *type, const struct field *f,
+                                                       unsigned *hint)
 {
 	const ProtobufCFieldDescriptor *d = &type->fields[*hint];
 	if (*hint >= type->n_fields || strcmp(d->name, f->member) != 0)
@@ -29,8 +30,8 @@ static bool is_wide(const ProtobufCFieldDescriptor *d)
 
 // ---- to a message ----
 
-static bool fill(struct arena *a, const struct record *record, const void *from, const ProtobufCMessageDescriptor *type,
-                 ProtobufCMessage *pb);
+static bool fill_message(struct arena *a, const struct record *record, const void *from,
+                         const ProtobufCMessageDescriptor *type, ProtobufCMessage *pb);
 
 static bool put_addrs(struct arena *a, const struct field *f, const void *from, const ProtobufCFieldDescriptor *d,
                       ProtobufCMessage *pb)
@@ -45,7 +46,7 @@ static bool put_addrs(struct arena *a, const struct field *f, const void *from, 
 	return addrs != nullptr;
 }
 
-// The elements of a list that the field is about, as messages.
+// Adds the elements of the field's list to `pb`, each as a message.
 static bool put_list(struct arena *a, const struct field *f, const void *from, const ProtobufCFieldDescriptor *d,
                      ProtobufCMessage *pb)
 {
@@ -63,7 +64,7 @@ static bool put_list(struct arena *a, const struct field *f, const void *from, c
 		if (is_rule && ((const struct access_rule *)item)->allows != (f->type == FIELD_ALLOW))
 			continue;
 		void *message = room + n_made * type->sizeof_message;
-		if (!fill(a, f->record, item, type, message))
+		if (!fill_message(a, f->record, item, type, message))
 			return false;
 		messages[n_made++] = message;
 	}
@@ -78,7 +79,7 @@ static bool put_field(struct arena *a, const struct field *f, const char *from, 
 		return pb_restore_fields(a, (const struct unknown_fields *)(from + f->offset), pb) == 0;
 	if (f->member == nullptr)
 		return true;
-	const ProtobufCFieldDescriptor *d = find(pb->descriptor, f, hint);
+	const ProtobufCFieldDescriptor *d = find_descriptor(pb->descriptor, f, hint);
 	const char *at = from + f->offset;
 	void *to = pb_slot(pb, d);
 	switch (f->type) {
@@ -122,8 +123,8 @@ static bool put_field(struct arena *a, const struct field *f, const char *from, 
 	return false;
 }
 
-static bool fill(struct arena *a, const struct record *record, const void *from, const ProtobufCMessageDescriptor *type,
-                 ProtobufCMessage *pb)
+static bool fill_message(struct arena *a, const struct record *record, const void *from,
+                         const ProtobufCMessageDescriptor *type, ProtobufCMessage *pb)
 {
 	unsigned hint = 0;
 	yield_point();
@@ -138,10 +139,10 @@ ProtobufCMessage *pb_from_fields(struct arena *a, const struct record *record, c
                                  const ProtobufCMessageDescriptor *type)
 {
 	ProtobufCMessage *pb = arena_array(a, 1, type->sizeof_message);
-	return pb != nullptr && fill(a, record, from, type, pb) ? pb : nullptr;
+	return pb != nullptr && fill_message(a, record, from, type, pb) ? pb : nullptr;
 }
 
-// ---- how large it is at most ----
+// ---- an upper bound of the message's size ----
 
 static size_t list_bound(const struct field *f, const void *from)
 {
@@ -203,10 +204,10 @@ static int take_number(const char *record, const struct field *f, uint64_t value
 	return 0;
 }
 
-// How many of n elements are read; more than n: they are too many.
-static size_t admit(const struct field *f, size_t n)
+// Returns how many of n elements to read. A result above n means that the list is too long.
+static size_t count_admitted(const struct field *f, size_t n)
 {
-	bool is_document = f->name != nullptr; // whose limits are another's
+	bool is_document = f->name != nullptr; // its limits are checked elsewhere
 	size_t most = is_document && (f->type == FIELD_LIST || f->type == FIELD_ADDRS) ? LIMIT_DIPS_PER_VIP : f->most;
 	if (most == 0 || n <= most)
 		return n;
@@ -216,7 +217,7 @@ static size_t admit(const struct field *f, size_t n)
 static int take_list(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d, void *to,
                      struct error *err)
 {
-	const size_t n = admit(f, *pb_count(pb, d));
+	const size_t n = count_admitted(f, *pb_count(pb, d));
 	const void *from = *(void *const *)pb_slot(pb, d);
 	if (n > *pb_count(pb, d))
 		return error_set(err, ERR_MALFORMED, "%s: a list of %zu", f->member, n - 1);
@@ -225,17 +226,16 @@ static int take_list(const struct field *f, const ProtobufCMessage *pb, const Pr
 	char *items = field_extend(f, to, (uint32_t)n);
 	if (items == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	int code = 0;
-	for (size_t i = 0; code == 0 && i < n; i++) {
+	for (size_t i = 0; i < n; i++) {
 		char *item = items + i * f->size;
 		if (f->type == FIELD_ADDRS)
-			code = pb_to_addr((const ProtobufCBinaryData *)from + i, (struct ip_addr *)item, err);
+			TRY(pb_to_addr((const ProtobufCBinaryData *)from + i, (struct ip_addr *)item, err));
 		else
-			code = pb_to_fields(((ProtobufCMessage *const *)from)[i], f->record, item, err);
+			TRY(pb_to_fields(((ProtobufCMessage *const *)from)[i], f->record, item, err));
 		if (f->type == FIELD_ALLOW)
 			((struct access_rule *)item)->allows = true;
 	}
-	return code;
+	return 0;
 }
 
 static int take_bytes(const struct field *f, const ProtobufCBinaryData *from, char *to, struct error *err)
@@ -253,7 +253,7 @@ static int take_field(const char *record, const struct field *f, const ProtobufC
 		return pb_keep_fields(pb, (struct unknown_fields *)(to + f->offset), err);
 	if (f->member == nullptr)
 		return 0;
-	const ProtobufCFieldDescriptor *d = find(pb->descriptor, f, hint);
+	const ProtobufCFieldDescriptor *d = find_descriptor(pb->descriptor, f, hint);
 	const void *from = pb_slot(pb, d);
 	char *at = to + f->offset;
 	switch (f->type) {
@@ -292,9 +292,8 @@ static int take_field(const char *record, const struct field *f, const ProtobufC
 int pb_to_fields(const ProtobufCMessage *pb, const struct record *record, void *to, struct error *err)
 {
 	unsigned hint = 0;
-	int code = 0;
 	yield_point();
-	for (uint32_t i = 0; code == 0 && i < record->n_fields; i++)
-		code = take_field(record->name, &record->fields[i], pb, to, &hint, err);
-	return code;
+	for (uint32_t i = 0; i < record->n_fields; i++)
+		TRY(take_field(record->name, &record->fields[i], pb, to, &hint, err));
+	return 0;
 }

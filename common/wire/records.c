@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/base/unicode.h"
 #include "common/model/field_rows.h"
 #include "common/model/limits.h"
@@ -22,7 +23,7 @@
 #define ROWS(name) static const struct field name##_fields[]
 #define RECORD_OF(name, text) static const struct record name##_record = { text, RECORD(name##_fields) }
 
-// ---- members that are no plain values ----
+// ---- members that are not plain values ----
 
 static bool put_changes(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                         const ProtobufCFieldDescriptor *d)
@@ -91,7 +92,8 @@ static void release_vip(void *member)
 	*(struct vip_config **)member = nullptr;
 }
 
-// These two handle a pointer to an object whose kind has a record. The row's `standard` is that kind.
+// put_object and take_object handle a pointer to an object whose kind has a record. The row's `standard` holds that
+// kind.
 static bool put_object(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                        const ProtobufCFieldDescriptor *d)
 {
@@ -160,7 +162,7 @@ static void release_settings(void *member)
 	*(struct cluster_settings **)member = nullptr;
 }
 
-// A text of any length, with its line ends.
+// Encodes a text of any length, with its line ends.
 static bool put_lines(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                       const ProtobufCFieldDescriptor *d)
 {
@@ -188,7 +190,7 @@ void release_lines(void *member)
 	*(char **)member = nullptr;
 }
 
-// The bytes of a part of the state.
+// Encodes the bytes of a part of the state.
 static bool put_data(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                      const ProtobufCFieldDescriptor *d)
 {
@@ -236,16 +238,15 @@ static int take_counter_text(const struct field *f, const ProtobufCMessage *pb, 
 	struct counter *c = member;
 	const Ananta__Counter *from = (const Ananta__Counter *)pb;
 	bool is_long = from->long_name[0] != '\0'; // 0.7.0 then cuts `name`
-	int code = pb_to_text(is_long ? from->long_name : from->name, text, sizeof text, "counter", err);
-	if (code == 0)
-		counter_parse(text, c);
-	return code;
+	TRY(pb_to_text(is_long ? from->long_name : from->name, text, sizeof text, "counter", err));
+	counter_parse(text, c);
+	return 0;
 }
 static const struct pb_codec counter_codec = { put_counter_text, take_counter_text };
 #define release_counter nullptr
 
-// An error's code and text; programs of a later version may have further codes and longer texts. An error that is
-// required is the message Error, which also has the values of struct error.
+// Encodes an error's code and text. Programs of a later version may have further codes and longer texts. If the row is
+// required, `pb` is the message Error, which also carries the other members of struct error.
 static bool put_error(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                       const ProtobufCFieldDescriptor *d)
 {
@@ -289,7 +290,7 @@ static int take_error(const struct field *f, const ProtobufCMessage *pb, const P
 static const struct pb_codec error_codec = { put_error, take_error };
 #define release_error nullptr
 
-// An array of uint64_t, without the zeros at its end. Further elements of a later version are ignored.
+// Encodes an array of uint64_t without its trailing zeros. take_counts ignores the further elements of a later version.
 static bool put_counts(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                        const ProtobufCFieldDescriptor *d)
 {
@@ -313,7 +314,7 @@ static int take_counts(const struct field *f, const ProtobufCMessage *pb, const 
 static const struct pb_codec counts_codec = { put_counts, take_counts };
 #define release_counts nullptr
 
-// ---- what the state keeps ----
+// ---- the records of the replicated state ----
 
 ROWS(event) = {
 	{ NUMBER(cluster_event, seq) },  { NUMBER(cluster_event, time_ms) }, { TEXT(cluster_event, what) },
@@ -1205,7 +1206,8 @@ ROWS(explain_answer) = {
 	{ LIST(FIELD_ARRAY, explain_answer, dips), .most = EXPLAIN_DIPS_MAX, .record = &explain_dip_record },
 };
 RECORD_OF(explain_answer, "an answer about a packet");
-// The bytes of a packet.
+
+// Encodes the bytes of a captured packet.
 static bool put_packet(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                        const ProtobufCFieldDescriptor *d)
 {

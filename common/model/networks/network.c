@@ -1,6 +1,7 @@
 #include "common/model/networks/network.h"
 
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 #include "common/model/field_rows.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/settings.h"
@@ -108,14 +109,10 @@ static int check_size(const struct ip_prefix *p, struct error *err)
 static int validate_subnet(const struct network *n, uint32_t i, struct error *err)
 {
 	const struct ip_prefix *p = &n->subnets[i];
-	int code = check_form(p, err);
-	if (code == 0)
-		code = check_size(p, err);
-	if (code == 0)
-		code = check_unicast(p, err);
-	if (code == 0)
-		code = check_apart(n, i, p, err);
-	return code == 0 ? 0 : error_prefix(err, "subnets[%u]: ", i);
+	TRY(check_form(p, err));
+	TRY(check_size(p, err));
+	TRY(check_unicast(p, err));
+	return check_apart(n, i, p, err);
 }
 
 static int validate_blocks(const struct network *n, struct error *err)
@@ -162,11 +159,11 @@ static int validate_destination(const struct network *n, uint32_t i, struct erro
 	for (uint32_t k = 0; k < i; k++)
 		if (ip_prefix_compare(p, &n->routes[k].destination.prefix) == 0)
 			return error_set(err, ERR_INVALID, "%s is listed twice", IP_PREFIX_TEXT(p));
-	int code = check_form(p, err);
-	if (code != 0 || p->bits == 0 || network_route_is_wide(n, &n->routes[i]))
-		return code;
-	code = check_unicast(p, err);
-	return code != 0 ? code : check_apart(n, n->n_subnets, p, err);
+	TRY(check_form(p, err));
+	if (p->bits == 0 || network_route_is_wide(n, &n->routes[i]))
+		return 0;
+	TRY(check_unicast(p, err));
+	return check_apart(n, n->n_subnets, p, err);
 }
 
 static int validate_via(const struct network *n, const struct network_route *r, struct error *err)
@@ -191,17 +188,16 @@ static int validate_route(const struct network *n, uint32_t i, struct error *err
 
 int network_validate(struct network *n, struct error *err)
 {
-	int code = fields_check(&network_record, n, err);
-	for (uint32_t i = 0; code == 0 && i < n->n_subnets; i++)
-		code = validate_subnet(n, i, err);
-	if (code == 0)
-		code = validate_blocks(n, err);
-	if (code == 0)
-		code = validate_dns(n, err);
-	for (uint32_t i = 0; code == 0 && i < n->n_routes; i++)
-		code = validate_route(n, i, err);
 	n->id = network_id(n->tenant, n->name);
-	return code;
+	TRY(fields_check(&network_record, n, err));
+	for (uint32_t i = 0; i < n->n_subnets; i++)
+		if (validate_subnet(n, i, err) != 0)
+			return error_prefix(err, "subnets[%u]: ", i);
+	TRY(validate_blocks(n, err));
+	TRY(validate_dns(n, err));
+	for (uint32_t i = 0; i < n->n_routes; i++)
+		TRY(validate_route(n, i, err));
+	return 0;
 }
 
 struct network *network_clone(const struct network *n)

@@ -2,6 +2,7 @@
 
 #include <stdcountof.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
 #include "common/model/value_text.h"
@@ -106,9 +107,11 @@ int addr_range_parse(const char *text, struct addr_range *ret_range, struct erro
 {
 	struct addr_range r = {};
 	const char *dash = strchr(text, '-');
-	if ((dash != nullptr ? parse_ends(text, dash, &r, err) : parse_prefix(text, &r, err)) != 0 ||
-	    addr_range_check(&r, err) != 0)
-		return ERR_INVALID;
+	if (dash != nullptr)
+		TRY(parse_ends(text, dash, &r, err));
+	else
+		TRY(parse_prefix(text, &r, err));
+	TRY(addr_range_check(&r, err));
 	*ret_range = r;
 	return 0;
 }

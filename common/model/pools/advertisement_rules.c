@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/labels/labels.h"
 #include "common/model/routes/bird_config.h"
 #include "common/model/routes/community.h"
@@ -13,7 +14,7 @@
 
 static_assert(LIMIT_ADVERTISED_COMMUNITIES == COMMUNITIES_MAX, "they fit into struct communities");
 
-// Each returns what the name must be, or NULL if it is that.
+// Returns nullptr if the name is valid. Otherwise returns the rule that the name breaks.
 typedef const char *name_check(struct listed_name *listed);
 
 // Clients replace an address by the mux's name before they submit the pool.
@@ -29,7 +30,7 @@ static const char *check_interface(struct listed_name *listed)
 	return is_valid ? nullptr : "the name of an interface, with at most 15 characters";
 }
 
-// It also gives an address its usual spelling.
+// Checks a peer's name or address, and rewrites an address in its usual spelling.
 static const char *check_peer(struct listed_name *listed)
 {
 	struct ip_addr addr;
@@ -40,7 +41,7 @@ static const char *check_peer(struct listed_name *listed)
 	return nullptr;
 }
 
-// It also replaces the name of a well-known community by its numbers.
+// Checks a community, and replaces the name of a well-known community by its numbers.
 static const char *check_community(struct listed_name *listed)
 {
 	struct community community;
@@ -99,14 +100,14 @@ static int check_selector(const struct advertisement *a, struct error *err)
 	return selector_parse(a->selector, &selector, err) == 0 ? 0 : error_prefix(err, "selector: ");
 }
 
-static int validate(struct advertisement *a, struct error *err)
+static int validate_advertisement(struct advertisement *a, struct error *err)
 {
-	if (fields_check(&advertisement_record, a, err) != 0 || check_method(a, err) != 0 ||
-	    validate_names("muxes", a->muxes, a->n_muxes, check_mux, err) != 0 ||
-	    validate_names("interfaces", a->interfaces, a->n_interfaces, check_interface, err) != 0 ||
-	    validate_names("peers", a->peers, a->n_peers, check_peer, err) != 0 ||
-	    validate_names("communities", a->communities, a->n_communities, check_community, err) != 0)
-		return err->code;
+	TRY(fields_check(&advertisement_record, a, err));
+	TRY(check_method(a, err));
+	TRY(validate_names("muxes", a->muxes, a->n_muxes, check_mux, err));
+	TRY(validate_names("interfaces", a->interfaces, a->n_interfaces, check_interface, err));
+	TRY(validate_names("peers", a->peers, a->n_peers, check_peer, err));
+	TRY(validate_names("communities", a->communities, a->n_communities, check_community, err));
 	return check_selector(a, err);
 }
 
@@ -116,7 +117,7 @@ int advertisements_validate(struct advertisement *all, uint32_t n, struct error 
 	if (n > LIMIT_ADVERTISEMENTS)
 		return error_set(err, ERR_LIMIT, "announce: at most %d advertisements, got %u", LIMIT_ADVERTISEMENTS, n);
 	for (uint32_t i = 0; i < n; i++) {
-		if (validate(&all[i], err) != 0)
+		if (validate_advertisement(&all[i], err) != 0)
 			return error_prefix(err, "announce[%u].", i);
 		n_muxes += all[i].n_muxes;
 	}

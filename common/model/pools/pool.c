@@ -5,6 +5,7 @@
 #include "common/base/hash.h"
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/field_rows.h"
 #include "common/model/pools/advertisement_rules.h"
@@ -74,8 +75,7 @@ int pool_parse_ranges(struct pool *pool, const char *text, struct error *err)
 		if (ranges == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		pool->ranges = ranges;
-		if (addr_range_parse(l.item, &ranges[pool->n_ranges], err) != 0)
-			return ERR_INVALID;
+		TRY(addr_range_parse(l.item, &ranges[pool->n_ranges], err));
 		pool->n_ranges++;
 	}
 	return 0;
@@ -83,17 +83,14 @@ int pool_parse_ranges(struct pool *pool, const char *text, struct error *err)
 
 static int validate_ranges(struct pool *pool, struct error *err)
 {
-	char text[2][ADDR_RANGE_TEXT_BYTES];
 	if (pool->n_ranges == 0 || pool->n_ranges > LIMIT_POOL_RANGES)
 		return refuse_range_count(err);
 	qsort(pool->ranges, pool->n_ranges, sizeof *pool->ranges, ip_addr_compare_items);
 	for (uint32_t i = 0; i < pool->n_ranges; i++) {
 		const struct addr_range *r = &pool->ranges[i];
-		if (addr_range_check(r, err) != 0)
-			return ERR_INVALID;
+		TRY(addr_range_check(r, err));
 		if (i > 0 && addr_range_overlaps(r - 1, r))
-			return error_set(err, ERR_INVALID, "%s overlaps %s", addr_range_format(r - 1, text[0]),
-			                 addr_range_format(r, text[1]));
+			return error_set(err, ERR_INVALID, "%s overlaps %s", ADDR_RANGE_TEXT(r - 1), ADDR_RANGE_TEXT(r));
 	}
 	return 0;
 }
@@ -126,8 +123,8 @@ int pool_validate(struct pool *pool, struct error *err)
 		return error_set(err, ERR_INVALID, "rest: must be at most %u s, got %u", LIMIT_POOL_REST_S, pool->rest_s);
 	if (validate_ranges(pool, err) != 0)
 		return error_prefix(err, "addresses: ");
-	const int code = advertisements_validate(pool->advertisements, pool->n_advertisements, err);
-	return code != 0 ? code : validate_tenants(pool, err);
+	TRY(advertisements_validate(pool->advertisements, pool->n_advertisements, err));
+	return validate_tenants(pool, err);
 }
 
 uint64_t pool_hash(const void *object)

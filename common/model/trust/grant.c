@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/field_rows.h"
 #include "common/model/limits.h"
 #include "common/model/value_text.h"
@@ -67,12 +68,10 @@ int grant_validate(const struct grant *g, struct error *err)
 		return error_set(err, ERR_INVALID, "max-dips: only a host has this quota");
 	if (g->max_dips > LIMIT_DIPS)
 		return error_set(err, ERR_INVALID, "max-dips: must be 0 to %d, got %u", LIMIT_DIPS, g->max_dips);
-	int code = identity_check_id(&g->who, &g->id, err);
-	if (code == 0)
-		code = validate_tenants(g, err);
-	if (code == 0)
-		code = validate_prefixes("vip-prefixes", g->vips, g->n_vips, err);
-	return code != 0 ? code : validate_prefixes("prefixes", g->dips, g->n_dips, err);
+	TRY(identity_check_id(&g->who, &g->id, err));
+	TRY(validate_tenants(g, err));
+	TRY(validate_prefixes("vip-prefixes", g->vips, g->n_vips, err));
+	return validate_prefixes("prefixes", g->dips, g->n_dips, err);
 }
 
 bool grant_has_tenant(const struct grant *g, const char *tenant)

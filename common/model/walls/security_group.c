@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 #include "common/model/field_rows.h"
 
 const struct field_word rule_directions[] = { { "in", RULE_IN }, { "out", RULE_OUT }, { nullptr, 0 } };
@@ -62,14 +63,12 @@ static int validate_rule(const struct group_rule *r, struct error *err)
 
 int security_group_validate(struct security_group *g, struct error *err)
 {
-	int code = fields_check(&security_group_record, g, err);
-	for (uint32_t i = 0; code == 0 && i < g->n_rules; i++) {
-		code = validate_rule(&g->rules[i], err);
-		if (code != 0)
-			(void)error_prefix(err, "rules[%u].", i);
-	}
 	g->id = security_group_id(g->tenant, g->name);
-	return code;
+	TRY(fields_check(&security_group_record, g, err));
+	for (uint32_t i = 0; i < g->n_rules; i++)
+		if (validate_rule(&g->rules[i], err) != 0)
+			return error_prefix(err, "rules[%u].", i);
+	return 0;
 }
 
 struct security_group *security_group_clone(const struct security_group *g)

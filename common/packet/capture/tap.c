@@ -47,8 +47,8 @@ void capture_note(struct capture_tap *t, uint32_t i, const uint8_t *bytes, uint3
 		memcpy(capture_tap_copy(t, i), bytes, note->n_bytes);
 }
 
-// A place for so many bytes, in one piece. NULL: there is no room.
-static struct capture_record *reserve(struct capture_tap *t, uint32_t n, uint64_t *ret_written)
+// Reserves n contiguous bytes in the ring. Returns nullptr if the ring has no room.
+static struct capture_record *reserve_record(struct capture_tap *t, uint32_t n, uint64_t *ret_written)
 {
 	const uint64_t written = atomic_load_explicit(&t->n_written, memory_order_relaxed);
 	const uint32_t off = (uint32_t)written & (CAPTURE_RING_BYTES - 1);
@@ -85,7 +85,7 @@ void capture_settle(struct capture_tap *t, uint32_t i, uint16_t from_port, const
 	if ((note->found | capture_filter_find(&t->filter, &left)) != t->filter.conditions)
 		return;
 	const uint32_t n_all = ((uint32_t)sizeof(struct capture_record) + note->n_bytes + 7) & ~7u;
-	struct capture_record *r = reserve(t, n_all, &written);
+	struct capture_record *r = reserve_record(t, n_all, &written);
 	if (r == nullptr) {
 		atomic_fetch_add_explicit(&t->n_lost, 1, memory_order_relaxed);
 		return;
