@@ -2,7 +2,9 @@
 
 #include <string.h>
 
-static uint64_t later(uint64_t a_us, uint64_t b_us)
+#include "common/base/scope.h"
+
+static uint64_t later_us(uint64_t a_us, uint64_t b_us)
 {
 	return a_us > b_us ? a_us : b_us;
 }
@@ -10,9 +12,9 @@ static uint64_t later(uint64_t a_us, uint64_t b_us)
 static void read_signs(struct share_state *s)
 {
 	struct share_signs *known = &s->claim.signs;
-	known->announced_us = later(known->announced_us, __atomic_load_n(&s->signs.announced_us, __ATOMIC_RELAXED));
-	known->answered_us = later(known->answered_us, __atomic_load_n(&s->signs.answered_us, __ATOMIC_RELAXED));
-	known->peer_us = later(known->peer_us, __atomic_load_n(&s->signs.peer_us, __ATOMIC_RELAXED));
+	known->announced_us = later_us(known->announced_us, __atomic_load_n(&s->signs.announced_us, __ATOMIC_RELAXED));
+	known->answered_us = later_us(known->answered_us, __atomic_load_n(&s->signs.answered_us, __ATOMIC_RELAXED));
+	known->peer_us = later_us(known->peer_us, __atomic_load_n(&s->signs.peer_us, __ATOMIC_RELAXED));
 }
 
 void claims_carry_over(const struct agent_config *before, const struct agent_config *config, struct mono_time now)
@@ -35,7 +37,7 @@ void claims_carry_over(const struct agent_config *before, const struct agent_con
 // A claim that has waited for a leader is void if the VM has given the address up meanwhile.
 static enum sharing_step choose_step(const struct share_claim *c, bool is_claimed_by_vm, struct mono_time now)
 {
-	const uint64_t seen_us = later(c->signs.announced_us, c->signs.answered_us);
+	const uint64_t seen_us = later_us(c->signs.announced_us, c->signs.answered_us);
 	const bool has_address = seen_us != 0 && mono_elapsed_us(mono_from_us(seen_us), now) < CLAIM_SILENCE_US;
 	if (has_address && c->signs.announced_us > c->committed_us)
 		return mono_is_before(now, c->announce_at) ? SHARING_NONE : SHARING_ANNOUNCED;
@@ -74,12 +76,11 @@ int claims_collect(const struct agent_config *config, const struct store *store,
                    struct change_list *changes)
 {
 	const struct agent_shares *shares = &config->shares;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < shares->addresses.n && changes->n < CLAIMS_PER_COMMAND; i++) {
+	for (uint32_t i = 0; i < shares->addresses.n && changes->n < CLAIMS_PER_COMMAND; i++) {
 		read_signs(&shares->states[i]);
-		code = collect_claim(store, &shares->addresses.items[i], &shares->states[i].claim, now, changes);
+		TRY(collect_claim(store, &shares->addresses.items[i], &shares->states[i].claim, now, changes));
 	}
-	return code;
+	return 0;
 }
 
 void claims_on_answer(const struct agent_config *config, bool is_applied)
@@ -95,7 +96,7 @@ void claims_on_answer(const struct agent_config *config, bool is_applied)
 // Some guests never answer a probe, so silence counts only beside another sign.
 static bool has_given_up(const struct share_claim *c, const struct dip_info *shared, struct mono_time now)
 {
-	const uint64_t seen_us = later(c->since.us, later(c->signs.announced_us, c->signs.answered_us));
+	const uint64_t seen_us = later_us(c->since.us, later_us(c->signs.announced_us, c->signs.answered_us));
 	if (shared == nullptr || mono_elapsed_us(mono_from_us(seen_us), now) < CLAIM_SILENCE_US)
 		return false;
 	return shared->sharing.is_claimed || c->signs.answered_us != 0 || c->signs.peer_us != 0;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/netlink/netlink.h"
 #include "common/io/os/pages.h"
@@ -15,13 +16,16 @@
 #include "hostagent/dpdk/exchange.h"
 
 #define HELD_PER_VM 256 // frames that may wait for ports, by the number of VMs; 2.4 KB each
-#define HELD_MIN (2 * SNAT_HOLD_PACKETS) // of which one DIP gets half
+#define HELD_MIN (2 * SNAT_HOLD_PACKETS) // one DIP gets half of the held frames
 #define HELD_MAX 4096
-// For what VMs send: 256 lie ready, a burst of large frames takes as many, and so does the uplink's backlog.
+// Buffers for frames from VMs: 256 lie ready, a burst of large frames takes as many, and so does the uplink's backlog.
 #define FRAME_BUFFERS 1023u
-#define UPLINK_FRAME_BUFFERS 256u // more, that lie ready for an uplink by AF_PACKET
+#define UPLINK_FRAME_BUFFERS 256u // further buffers that lie ready for an AF_PACKET uplink
 #define LEAST_FRAME_BUFFERS 896u // of each further shard: ready, in a burst, and in its cache
-#define FRAGMENT_DATAGRAMS 4096u // that come in fragments at a time, each way: 4.6 MB
+#define FRAGMENT_DATAGRAMS 4096u // fragmented datagrams at a time, each way: 4.6 MB
+
+SCOPED_PTR_DEFINE(struct netlink *, netlink_close)
+SCOPED_PTR_DEFINE(struct data_plane *, data_plane_stop)
 
 static uint32_t held_max(const struct data_plane_config *config)
 {
@@ -109,8 +113,8 @@ static int add_probe_address(struct netlink *nl, uint32_t link_index, const stru
 	return ip_addr_is_unspecified(address) ? 0 : netlink_add_addr(nl, link_index, &prefix, err);
 }
 
-// Over IPv6 the kernel takes a DIP for a neighbour by this route, which is for packets from the probe address only; over IPv4
-// sockets say so themselves.
+// Adds the IPv6 route that makes the kernel treat a DIP as a neighbor. It applies only to packets from the probe
+// address. IPv4 needs no such route, because its sockets set SO_DONTROUTE.
 static int add_probe_route(struct netlink *nl, uint32_t link_index, const struct ip_addr *address, struct error *err)
 {
 	struct netlink_route route = { .dst = { .addr = { { 0 } } },
@@ -121,7 +125,7 @@ static int add_probe_route(struct netlink *nl, uint32_t link_index, const struct
 	return netlink_add_route(nl, &route, err);
 }
 
-// A kernel without IPv6, or without routes by source, is no reason not to serve: only probes of DIPs of IPv6 are not made then.
+// Only warns if the kernel lacks IPv6 or source routes. The agent can still serve, though it cannot probe IPv6 DIPs.
 static void add_probe_address6(struct netlink *nl, uint32_t link_index, const struct ip_addr *address)
 {
 	struct error err = {};
@@ -136,33 +140,28 @@ static void add_probe_address6(struct netlink *nl, uint32_t link_index, const st
 
 static int add_probe_addresses(const struct data_plane_config *config, struct error *err)
 {
-	struct netlink *nl;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
 	struct netlink_link link;
-	int code = netlink_open(&nl, err);
-	if (code != 0)
-		return code;
-	code = netlink_get_link(nl, config->node->tap, &link, err);
-	if (code == 0)
-		code = add_probe_address(nl, link.index, &config->probe_address, err);
-	if (code == 0)
-		add_probe_address6(nl, link.index, &config->probe_address6);
-	netlink_close(nl);
-	return code == 0 ? 0 : error_prefix(err, "probe_address: ");
+	TRY(netlink_open(&nl, err));
+	if (netlink_get_link(nl, config->node->tap, &link, err) != 0)
+		return error_prefix(err, "probe_address: ");
+	if (add_probe_address(nl, link.index, &config->probe_address, err) != 0)
+		return error_prefix(err, "probe_address: ");
+	add_probe_address6(nl, link.index, &config->probe_address6);
+	return 0;
 }
 
 static int open_ports(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
 {
-	int code =
-		node_ports_open(&dp->host, config->node, dp->eal.wanted_mb == 0 ? (uint16_t)dp->n_shards : 1, &dp->eal, err);
-	if (code == 0)
-		code = add_probe_addresses(config, err);
-	if (code == 0)
-		code = vm_ports_init(&dp->vms, config->max_vms, dp->eal.frame_pool, &dp->rcu, err);
+	const uint16_t n_queues = dp->eal.wanted_mb == 0 ? (uint16_t)dp->n_shards : 1;
+	TRY(node_ports_open(&dp->host, config->node, n_queues, &dp->eal, err));
+	TRY(add_probe_addresses(config, err));
+	TRY(vm_ports_init(&dp->vms, config->max_vms, dp->eal.frame_pool, &dp->rcu, err));
 	dp->vms.filter = config->vm_filter;
 	dp->vms.host = (struct host_interfaces){ .uplink = config->node->uplink_interface,
 		                                     .second_link = config->node->links[1].interface,
 		                                     .tap = config->node->tap };
-	return code;
+	return 0;
 }
 
 static int connect_uplink(struct data_plane *dp, uint16_t shard, struct error *err)
@@ -173,8 +172,8 @@ static int connect_uplink(struct data_plane *dp, uint16_t shard, struct error *e
 		return 0;
 	l->uplink = dp->host.uplink.id;
 	l->uplink_frames = frame_port_queue(dp->host.uplink_frames, shard);
-	const int code = dpdk_poller_add_queue(&l->poller, &dp->host.uplink, shard, err);
-	return code != 0 ? code : link_ports_watch(dp->host.links, &l->poller, shard, err);
+	TRY(dpdk_poller_add_queue(&l->poller, &dp->host.uplink, shard, err));
+	return link_ports_watch(dp->host.links, &l->poller, shard, err);
 }
 
 static int connect_ports(struct data_plane *dp, uint16_t shard, struct error *err)
@@ -182,12 +181,11 @@ static int connect_ports(struct data_plane *dp, uint16_t shard, struct error *er
 	struct loop *l = dp->loops[shard];
 	l->rcu = &dp->rcu;
 	l->vm_events_fd = dp->vms.events_fd;
-	int code = dpdk_poller_init(&l->poller, err);
-	if (code == 0)
-		code = connect_uplink(dp, shard, err);
-	if (code == 0 && shard == HOST_SHARD)
-		code = dpdk_poller_add_port(&l->poller, &dp->host.tap, err);
-	return code != 0 ? code : vm_ports_add_shard(&dp->vms, &l->poller, err);
+	TRY(dpdk_poller_init(&l->poller, err));
+	TRY(connect_uplink(dp, shard, err));
+	if (shard == HOST_SHARD)
+		TRY(dpdk_poller_add_port(&l->poller, &dp->host.tap, err));
+	return vm_ports_add_shard(&dp->vms, &l->poller, err);
 }
 
 static int create_tables(struct loop *l, uint32_t n_held, struct error *err)
@@ -233,19 +231,17 @@ static int create_loop(struct data_plane *dp, const struct data_plane_config *co
 		l->bgp_book = config->bgp_book;
 	if (init_agent(dp, config, shard) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the connection counters");
-	int code = create_tables(l, held_max(config), err);
-	if (code == 0)
-		code = snat_rings_init(&l->rings, shard > 0 ? &dp->loops[0]->rings : nullptr, err);
-	if (code == 0 && dp->n_shards > 1)
-		code = join_shards(dp, shard, err);
-	if (code == 0)
-		code = connect_ports(dp, shard, err);
+	TRY(create_tables(l, held_max(config), err));
+	TRY(snat_rings_init(&l->rings, shard > 0 ? &dp->loops[0]->rings : nullptr, err));
+	if (dp->n_shards > 1)
+		TRY(join_shards(dp, shard, err));
+	TRY(connect_ports(dp, shard, err));
 	l->poller.idling.never_yields = config->node->uplink_is_shared;
 	l->poller.is_busy_polling = config->node->uplink_busy_poll;
 	l->idle_sleep_us = config->idle_sleep_us;
 	if (config->node->uplink_is_shared)
 		pages_trim(l, sizeof *l);
-	return code;
+	return 0;
 }
 
 static void destroy_loop(struct loop *l)
@@ -289,7 +285,8 @@ static int start_workers(struct data_plane *dp, const struct data_plane_config *
 	return 0;
 }
 
-// For each queue. Many drivers keep a sent buffer until they need its descriptor again.
+// Returns the number of buffers that each queue of the uplink needs. Many drivers keep a sent buffer until they need
+// its descriptor again.
 static uint32_t uplink_frame_buffers(const struct node_config *node)
 {
 	if (node->uplink_device[0] != '\0')
@@ -325,37 +322,31 @@ static int start_eal(struct data_plane *dp, const struct data_plane_config *conf
 	};
 	const struct dpdk_eal_config least = shrink_pools(eal);
 	eal.fallback = least.n_frame_buffers < eal.n_frame_buffers ? &least : nullptr;
-	const int code = dpdk_eal_start(&eal, &dp->eal, err);
-	if (code == 0 && dp->eal.wanted_mb != 0)
+	TRY(dpdk_eal_start(&eal, &dp->eal, err));
+	if (dp->eal.wanted_mb != 0)
 		log_warn("packet-memory-short",
 		         "text=\"the uplink runs with one queue and without offloads, and workers compete for buffers: "
 		         "raise -m of eal, or the free hugepages, to %u MB\"",
 		         dp->eal.wanted_mb);
-	return code;
+	return 0;
 }
 
 int data_plane_start(const struct data_plane_config *config, struct data_plane **ret_dp, struct error *err)
 {
-	struct data_plane *dp = memory_array(1, sizeof *dp);
+	SCOPED_PTR(data_plane_stop) struct data_plane *dp = memory_array(1, sizeof *dp);
 	if (dp == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the data plane");
 	dp->vms.events_fd = -1;
 	dp->n_shards = config->n_workers;
 	dp->has_room6 = true;
-	int code = start_eal(dp, config, err);
-	if (code == 0 && config->before_ports != nullptr)
+	TRY(start_eal(dp, config, err));
+	if (config->before_ports != nullptr)
 		config->before_ports(config->user);
-	if (code == 0)
-		code = open_ports(dp, config, err);
-	for (uint16_t i = 0; code == 0 && i < dp->n_shards; i++)
-		code = create_loop(dp, config, i, err);
-	if (code == 0)
-		code = start_workers(dp, config, err);
-	if (code != 0) {
-		data_plane_stop(dp);
-		return code;
-	}
-	*ret_dp = dp;
+	TRY(open_ports(dp, config, err));
+	for (uint16_t i = 0; i < dp->n_shards; i++)
+		TRY(create_loop(dp, config, i, err));
+	TRY(start_workers(dp, config, err));
+	*ret_dp = TAKE(dp);
 	return 0;
 }
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/boot_id.h"
 #include "common/io/os/input_file.h"
 #include "common/io/os/log.h"
@@ -29,12 +30,11 @@ static struct mono_time now_of(const struct announcer *a)
 static void load_ranks(struct announcer *a)
 {
 	char path[PATH_MAX];
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if (input_file_read(state_dir_path(a->dir, RANKS_FILE, path), SAVED_RANKS_BYTES, &text, &n, nullptr) != 0)
 		return;
 	saved_ranks_restore(&a->wanted, text, boot_id_hash(), now_of(a));
-	memory_free(text);
 }
 
 // Replaces the file of the ranks, or removes it once all routes are settled.
@@ -42,7 +42,7 @@ static void save_ranks(const struct announcer *a)
 {
 	char path[PATH_MAX];
 	char new_path[PATH_MAX];
-	char *text = saved_ranks_format(&a->wanted, boot_id_hash(), now_of(a));
+	SCOPED_MEMORY char *text = saved_ranks_format(&a->wanted, boot_id_hash(), now_of(a));
 	state_dir_path(a->dir, RANKS_FILE, path);
 	if (text == nullptr) {
 		(void)unlink(path);
@@ -53,7 +53,6 @@ static void save_ranks(const struct announcer *a)
 		log_warn("route-ranks-not-saved", "text=\"%s\"", strerror(errno));
 	if (fd >= 0)
 		close(fd);
-	memory_free(text);
 }
 
 int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
@@ -79,14 +78,12 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
 		.bgp = &config->bgp, .node = &config->node, .troubles = troubles, .on_change = on_sessions
 	};
 	load_ranks(a);
-	int code = bgp_config_use(&config->bgp, &config->node, &config->routes, err);
-	if (code == 0)
-		code = netlink_open(&a->netlink, err);
-	if (code == 0)
-		code = routes_init(&a->routes, a->netlink, &config->routes, err);
-	if (code == 0 && session_watch_create(loop, &parts, &a->sessions) != 0)
-		code = error_set(err, ERR_NO_MEMORY, "out of memory");
-	return code;
+	TRY(bgp_config_use(&config->bgp, &config->node, &config->routes, err));
+	TRY(netlink_open(&a->netlink, err));
+	TRY(routes_init(&a->routes, a->netlink, &config->routes, err));
+	if (session_watch_create(loop, &parts, &a->sessions) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return 0;
 }
 
 void announcer_fini(struct announcer *a)
@@ -109,7 +106,7 @@ static bool is_forwarded(const struct data_plane *dp, uint16_t port)
 	return port != AGENT_NO_PORT && data_plane_port_state(dp, port) == VM_PORT_OPEN;
 }
 
-static struct ip_addr expand(const struct agent_config *c, struct addr_ref ref)
+static struct ip_addr expand_ref(const struct agent_config *c, struct addr_ref ref)
 {
 	struct ip_addr addr;
 	addr_handles_expand(c->handles, ref, addr.bytes);
@@ -130,14 +127,14 @@ static struct host_address address_of(struct ip_addr addr)
 		                          .is_forwarded = true };
 }
 
-// An address that goes wherever the DIP goes.
+// Describes an address whose route follows the DIP from host to host.
 static struct host_address address_at(const struct announcer *a, const struct data_plane *dp, struct addr_ref addr,
                                       struct addr_ref dip, uint16_t port)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
-	const struct ip_addr key = expand(c, dip);
+	const struct ip_addr key = expand_ref(c, dip);
 	const struct dip_info *info = store_lookup_dip(a->store, &key);
-	struct host_address address = address_of(expand(c, addr));
+	struct host_address address = address_of(expand_ref(c, addr));
 	address.is_forwarded = is_forwarded(dp, port);
 	address.is_taken_over = is_taken_over(a, info);
 	address.is_moving = info != nullptr && info->move.other_interface[0] != '\0' && !dip_info_is_shared(info);
@@ -179,7 +176,7 @@ static uint32_t list_addresses(const struct announcer *a, const struct data_plan
 	}
 	for (int i = 0; i < 2; i++)
 		if (!addr_ref_is_none(c->outside[i].addr))
-			list[n++] = address_of(expand(c, c->outside[i].addr));
+			list[n++] = address_of(expand_ref(c, c->outside[i].addr));
 	return n;
 }
 
@@ -255,7 +252,7 @@ static void update_prefixes(struct announcer *a)
 
 static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 {
-	struct vip_route *routes = memory_array(a->wanted.n + a->wanted.prefixes->n, sizeof *routes);
+	SCOPED_MEMORY struct vip_route *routes = memory_array(a->wanted.n + a->wanted.prefixes->n, sizeof *routes);
 	if (routes == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const uint32_t n = host_routes_list(&a->wanted, a->has_had_leader, routes);
@@ -266,30 +263,29 @@ static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 			hash_bytes(&routes[i].dst.addr, sizeof routes[i].dst.addr, routes[i].dst.bits * 256u + routes[i].protocol);
 	if (hash != a->announced)
 		save_ranks(a);
-	const int code = asks_kernel || hash != a->announced ? routes_replace(&a->routes, routes, n, err) : 0;
-	if (code == 0)
-		a->announced = hash;
-	memory_free(routes);
-	return code;
+	if (asks_kernel || hash != a->announced)
+		TRY(routes_replace(&a->routes, routes, n, err));
+	a->announced = hash;
+	return 0;
 }
 
-static int announce(struct announcer *a, const struct data_plane *dp, bool asks_kernel, struct error *err)
+static int announce_addresses(struct announcer *a, const struct data_plane *dp, bool asks_kernel, struct error *err)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
 	if (c == nullptr || (a->has_only_members && c->n_networks == 0 && a->joined == 0))
 		return 0;
-	struct host_address *list = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2 + a->wanted.n, sizeof *list);
+	SCOPED_MEMORY struct host_address *list =
+		memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2 + a->wanted.n, sizeof *list);
 	if (list == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (a->groups != nullptr)
 		join_groups(a, list, keep_proxied(a, c, list, list_addresses(a, dp, list)));
-	if (a->netlink == nullptr) {
-		memory_free(list);
+	if (a->netlink == nullptr)
 		return 0;
-	}
 	apply_defaults(a, c);
 	update_prefixes(a);
-	host_routes_update(&a->wanted, list, list_addresses(a, dp, list), now_of(a));
+	const uint32_t n = list_addresses(a, dp, list);
+	host_routes_update(&a->wanted, TAKE(list), n, now_of(a));
 	a->listed_version = c->version;
 	return set_routes(a, asks_kernel, err);
 }
@@ -297,7 +293,7 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 void announcer_tend(struct announcer *a, const struct data_plane *dp)
 {
 	struct error err = {};
-	if ((a->netlink != nullptr || a->groups != nullptr) && announce(a, dp, false, &err) != 0)
+	if ((a->netlink != nullptr || a->groups != nullptr) && announce_addresses(a, dp, false, &err) != 0)
 		log_error("routes-failed", "text=\"%s\"", err.text);
 }
 
@@ -310,7 +306,7 @@ void announcer_allow_sessions(const struct announcer *a, bool has_all_routes)
 
 int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err)
 {
-	return announce(a, dp, true, err);
+	return announce_addresses(a, dp, true, err);
 }
 
 uint32_t announcer_count_displaced(const struct announcer *a, const struct data_plane *dp)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
@@ -16,7 +17,7 @@ static struct mono_time from_ms(uint64_t ms)
 
 // ---- At the managers ----
 
-static void finish(struct attach_guard *g)
+static void forget_undone(struct attach_guard *g)
 {
 	for (uint32_t i = 0; i < g->n_undone; i++)
 		node_trouble_end(g->troubles, TROUBLE_ATTACHMENT_UNDONE, g->undone[i].dip.interface);
@@ -33,16 +34,17 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 		return;
 	log_warn("attachment-not-undone", "text=\"%s\"", err->text);
 	if (err->code != ERR_UNAVAILABLE && err->code != ERR_TIMEOUT)
-		finish(g);
+		forget_undone(g);
 }
 
-// By its interface: the VM's MAC may have been learnt meanwhile.
+// Returns true if `info` has the host and the interface of `dip`. The MAC is not compared, because it may have been
+// learnt meanwhile.
 static bool is_attached_so(const struct dip_info *info, const struct dip_info *dip)
 {
 	return info != nullptr && strcmp(info->host, dip->host) == 0 && strcmp(info->interface, dip->interface) == 0;
 }
 
-// Did somebody attach the DIP elsewhere meanwhile? Then that holds.
+// Returns true if somebody has attached the DIP elsewhere meanwhile. That attachment must not be undone.
 static bool is_overtaken(const struct store *store, const struct suspect *s)
 {
 	const struct dip_info *info = store_lookup_dip(store, &s->dip.dip);
@@ -59,29 +61,28 @@ static bool is_shown(const struct attach_guard *g, const struct store *store)
 
 static void ask_managers(struct attach_guard *g, const struct store *store)
 {
-	struct message request = { .type = MESSAGE_COMMAND_REQUEST };
-	int code = 0;
 	if (g->is_told && !is_shown(g, store))
-		finish(g);
+		forget_undone(g);
 	if (g->n_undone == 0 || g->is_asking || g->is_told)
 		return;
-	for (uint32_t i = 0; code == 0 && i < g->n_undone; i++) {
+	SCOPED(change_list_fini) struct change_list changes = {};
+	for (uint32_t i = 0; i < g->n_undone; i++) {
 		struct change undo = cut_off_undo(&g->undone[i]);
 		if (undo.is_delete && g->undone[i].dip.declared != 0) // a VM that was started keeps its address
 			undo = change_of_step(&g->undone[i].dip, g->host, MOVE_STOP);
-		if (!is_overtaken(store, &g->undone[i]))
-			code = change_list_append(&request.changes, &undo);
+		if (!is_overtaken(store, &g->undone[i]) && change_list_append(&changes, &undo) != 0)
+			return;
 	}
-	if (code == 0 && request.changes.n == 0)
-		finish(g);
-	else if (code == 0)
+	const struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = changes };
+	if (changes.n == 0)
+		forget_undone(g);
+	else
 		g->is_asking = manager_link_request(g->link, &request, COMMAND_MS, on_reply, g) == 0;
-	change_list_fini(&request.changes);
 }
 
 // ---- Here ----
 
-static enum cut_off_verdict step(struct attach_guard *g, uint64_t now_ms, uint32_t *ret_n)
+static enum cut_off_verdict step_cut_off(struct attach_guard *g, uint64_t now_ms, uint32_t *ret_n)
 {
 	const enum cut_off_verdict v =
 		cut_off_step(&g->state, from_ms(manager_link_heard_ms(g->link)), from_ms(now_ms), ret_n);
@@ -98,7 +99,7 @@ void attach_guard_on_update(struct attach_guard *g, const struct store *store, c
                             uint64_t now_ms)
 {
 	uint32_t n;
-	(void)step(g, now_ms, &n); // a manager was heard: what was taken back stays so
+	(void)step_cut_off(g, now_ms, &n); // a manager was heard, so undone attachments stay undone
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		if (c->key.kind != OBJECT_DIP || c->is_delete || strcmp(c->dip.host, g->host) != 0)
@@ -115,7 +116,7 @@ void attach_guard_on_update(struct attach_guard *g, const struct store *store, c
 	}
 }
 
-static void note(struct attach_guard *g, const struct dip_info *dip, bool is_undone)
+static void report_undone(struct attach_guard *g, const struct dip_info *dip, bool is_undone)
 {
 	if (is_undone)
 		node_trouble_begin(g->troubles, TROUBLE_ATTACHMENT_UNDONE, dip->interface,
@@ -129,14 +130,14 @@ uint32_t attach_guard_tend(struct attach_guard *g, const struct store *store, ui
                            struct change ret_changes[CUT_OFF_MAX])
 {
 	uint32_t n;
-	const enum cut_off_verdict v = step(g, now_ms, &n);
+	const enum cut_off_verdict v = step_cut_off(g, now_ms, &n);
 	ask_managers(g, store);
 	if (v != CUT_OFF_TAKE_BACK && v != CUT_OFF_PUT_BACK && v != CUT_OFF_TRY_AGAIN)
 		return 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct suspect *s = &g->state.suspects[i];
 		ret_changes[i] = v == CUT_OFF_TAKE_BACK ? cut_off_undo(s) : cut_off_redo(s);
-		note(g, &s->dip, v != CUT_OFF_PUT_BACK);
+		report_undone(g, &s->dip, v != CUT_OFF_PUT_BACK);
 	}
 	return n;
 }

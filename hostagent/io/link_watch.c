@@ -11,7 +11,7 @@ void link_watch_drain(struct link_watch *w)
 {
 	char buf[8192];
 	ssize_t n = 0;
-	// ENOBUFS: there were more than it has room for.
+	// ENOBUFS means that the socket's buffer has overflowed.
 	while (w->fd >= 0 && (n >= 0 || errno == ENOBUFS || errno == EINTR))
 		n = recv(w->fd, buf, sizeof buf, MSG_DONTWAIT | MSG_TRUNC);
 }

@@ -15,7 +15,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 		log_warn("mac-not-learnt", "text=\"%s\"", err->text);
 }
 
-// The VM's MAC, as another DIP of it or its frames say.
+// Finds the VM's MAC in another DIP of the VM, or else in the VM's frames.
 static bool find_mac(const struct mac_learner *l, const struct store *store, const struct agent_dip *dip,
                      struct dip_info *info)
 {
@@ -27,8 +27,9 @@ void mac_learner_tend(struct mac_learner *l, const struct store *store)
 {
 	const struct agent_config *config = data_plane_get_config(l->dp);
 	struct message request = { .type = MESSAGE_COMMAND_REQUEST };
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && !l->is_asking && config != nullptr && i < config->n_dips; i++) {
+	if (l->is_asking || config == nullptr)
+		return;
+	for (uint32_t i = 0; i < config->n_dips; i++) {
 		const struct agent_dip *dip = &config->dips[i];
 		const struct dip_info *info = dip->port == AGENT_NO_PORT ? nullptr : store_lookup_dip(store, &dip->dip);
 		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip) };
@@ -38,7 +39,8 @@ void mac_learner_tend(struct mac_learner *l, const struct store *store)
 		if (!find_mac(l, store, dip, &put.dip))
 			continue;
 		log_info("mac-learnt", "vm=%s interface=%s mac=%s", info->vm, info->interface, MAC_TEXT(put.dip.mac));
-		code = change_list_append(&request.changes, &put);
+		if (change_list_append(&request.changes, &put) != 0)
+			break;
 	}
 	if (request.changes.n > 0)
 		l->is_asking = manager_link_request(l->link, &request, COMMAND_MS, on_reply, l) == 0;

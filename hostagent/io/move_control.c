@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
@@ -11,7 +12,7 @@
 #define LINKS_MAX (4 * AGENT_PORTS_MAX)
 #define BUSY_BYTES (1u << 20)
 #define COMMAND_MS (MOVE_ASK_US / 1000)
-#define BLOCKED_US 5000000u // after which a blocker is a trouble
+#define BLOCKED_US 5000000u // a blocker that lasts this long raises an alarm
 
 struct link {
 	struct move_control *control;
@@ -51,7 +52,8 @@ static bool has_port(const struct move_control *c, const char *interface)
 	return false;
 }
 
-// Into EVENT_CAUSE_BYTES. False: the DIP has none, or is not expected here.
+// Describes the blocker of the DIP's move in `buf`, which has EVENT_CAUSE_BYTES. Returns false if the DIP has no
+// blocker, or is not expected here.
 static bool format_blocker(const struct move_control *c, const struct dip_info *dip, char *buf)
 {
 	const char *me = c->moves.host;
@@ -128,7 +130,7 @@ static void note_blocked(struct move_control *c)
 static void on_timer(uv_timer_t *timer);
 static void poll_listener(struct move_control *c);
 
-static void tend(struct move_control *c)
+static void poll_moves(struct move_control *c)
 {
 	poll_listener(c);
 	const uint64_t us = moves_poll(&c->moves, now());
@@ -143,7 +145,7 @@ static void tend(struct move_control *c)
 
 static void on_timer(uv_timer_t *timer)
 {
-	tend(timer->data);
+	poll_moves(timer->data);
 }
 
 // ---- Links ----
@@ -181,7 +183,7 @@ static void on_open(struct conn *conn, void *user)
 	if (l == nullptr || l->is_closed)
 		return;
 	moves_on_open(&l->control->moves, l);
-	tend(l->control);
+	poll_moves(l->control);
 }
 
 static void on_bytes(struct conn *conn, const uint8_t *bytes, size_t n, void *user)
@@ -191,7 +193,7 @@ static void on_bytes(struct conn *conn, const uint8_t *bytes, size_t n, void *us
 	if (l == nullptr || l->is_closed)
 		return;
 	moves_on_bytes(&l->control->moves, l, peer->role == IDENTITY_AGENT ? peer->name : "", bytes, n, now());
-	tend(l->control);
+	poll_moves(l->control);
 }
 
 static void on_message(struct conn *conn, struct message *m, void *user)
@@ -209,7 +211,7 @@ static void on_close(struct conn *conn, const struct error *reason, void *user)
 		log_warn("move-link-refused", "peer=%s text=\"%s\"", conn_peer(conn), reason->text);
 	moves_on_close(&c->moves, l);
 	remove_link(l);
-	tend(c);
+	poll_moves(c);
 }
 
 static const struct conn_handler handler = {
@@ -293,14 +295,14 @@ static void poll_listener(struct move_control *c)
 
 // ---- The worker, the store and the managers ----
 
-static bool run(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
+static bool run_on_worker(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
 {
 	struct data_plane *dp = ((struct move_control *)user)->config.dp;
 	const uint32_t shard = addr_ref_is_none(dip) ? HOST_SHARD : agent_config_shard_of(data_plane_get_config(dp), dip);
 	return data_plane_run(dp, shard, work, arg);
 }
 
-static bool place(const struct dip_info *dip, void *user)
+static bool place_dip(const struct dip_info *dip, void *user)
 {
 	const struct move_control *c = user;
 	const bool is_placed = c->config.place(dip, c->config.user);
@@ -320,10 +322,10 @@ static void probe_tunnel(const struct dip_info *dip, const struct ip_addr *host,
 	data_plane_probe_tunnel(((struct move_control *)user)->config.dp, dip, host);
 }
 
-// An announcement may be lost, so it is made once more.
+// Announces the DIP again once its switch is committed, because the first announcement may have been lost.
 static void on_reply(struct message *reply, const struct error *err, void *user)
 {
-	struct request *r = user;
+	SCOPED_MEMORY struct request *r = user;
 	const struct dip_info *dip = store_lookup_dip(r->control->config.store, &r->step.dip);
 	if (reply != nullptr) {
 		moves_on_answer(&r->control->moves, &r->step);
@@ -332,11 +334,10 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	} else if (err->code != ERR_TIMEOUT && err->code != ERR_UNAVAILABLE) {
 		log_warn("move-not-committed", "text=\"%s\"", err->text);
 	}
-	memory_free(r);
 }
 
-// What fails is asked again.
-static void ask(const struct dip_info *step, void *user)
+// Submits a step of a move to the managers. If that fails, moves_poll submits the step again.
+static void submit_step(const struct dip_info *step, void *user)
 {
 	struct move_control *c = user;
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &step->dip), .dip = *step };
@@ -376,7 +377,7 @@ bool move_control_merge(struct move_control *c, struct change_list *changes)
 int move_control_on_store(struct move_control *c)
 {
 	const int code = moves_on_store(&c->moves, now());
-	tend(c);
+	poll_moves(c);
 	return code;
 }
 
@@ -388,7 +389,7 @@ bool move_control_awaits_leases(const struct move_control *c)
 void move_control_on_leases(struct move_control *c)
 {
 	moves_on_leases(&c->moves, now());
-	tend(c);
+	poll_moves(c);
 }
 
 void move_control_on_vm_events(struct move_control *c)
@@ -399,7 +400,7 @@ void move_control_on_vm_events(struct move_control *c)
 	for (uint16_t port = 0; port < config->n_ports; port++)
 		if (data_plane_take_first_frame(c->config.dp, port))
 			moves_on_frame(&c->moves, config->ports[port].interface, now());
-	tend(c);
+	poll_moves(c);
 }
 
 void move_control_read_counters(const struct move_control *c, struct counter ret_values[MOVE_N_COUNTERS])
@@ -429,10 +430,10 @@ int move_control_create(const struct move_control_config *config, struct move_co
 		                               .send = send_bytes,
 		                               .is_busy = is_busy,
 		                               .close = close_link,
-		                               .run = run,
-		                               .place = place,
+		                               .run = run_on_worker,
+		                               .place = place_dip,
 		                               .on_arrived = on_arrived,
-		                               .ask = ask,
+		                               .ask = submit_step,
 		                               .user = c } };
 	uv_timer_init(config->loop, &c->timer);
 	c->timer.data = c;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/node/store_file.h"
 #include "common/model/conditions/conditions.h"
@@ -10,7 +11,7 @@
 
 #define FILE_NAME "deferred"
 
-static void save(const struct vm_runs *r)
+static void save_deferred(const struct vm_runs *r)
 {
 	struct error err = {};
 	if (store_file_write_as(r->dir, FILE_NAME, &(struct state_snapshot){ .objects = r->deferred }, &err) != 0)
@@ -28,8 +29,7 @@ void vm_runs_load(struct vm_runs *r)
 		log_warn("deferred-not-used", "text=\"%s\"", err.text);
 	if (code != 0)
 		return;
-	r->deferred = saved.objects;
-	saved.objects = (struct change_list){};
+	r->deferred = TAKE(saved.objects);
 	state_snapshot_fini(&saved);
 }
 
@@ -43,13 +43,13 @@ int vm_runs_correct_store(struct vm_runs *r)
 	const uint32_t n = r->deferred.n;
 	const int code = deferred_apply(&r->deferred, r->store);
 	if (r->deferred.n != n)
-		save(r);
+		save_deferred(r);
 	return code;
 }
 
 // ---- to the leader ----
 
-// The DIP of a start or stop, or its VM if it names a network instead.
+// Returns the DIP of a start or stop as text, or the VM's name if the step names a network instead.
 static const char *format_subject(const struct dip_info *step, char buf[IP_ADDR_TEXT_BYTES])
 {
 	return ip_addr_is_unspecified(&step->move.network) ? ip_addr_format(&step->dip, buf) : step->vm;
@@ -61,13 +61,13 @@ static void end_trouble(struct vm_runs *r, const struct dip_info *step)
 	node_trouble_end(r->troubles, TROUBLE_START_REFUSED, format_subject(step, text));
 }
 
-static void forget(struct vm_runs *r, uint32_t i)
+static void forget_entry(struct vm_runs *r, uint32_t i)
 {
 	end_trouble(r, &r->deferred.items[i].dip);
 	if (i < r->next)
 		r->next -= deferred_entry(&r->deferred, i).n;
 	deferred_remove(&r->deferred, i);
-	save(r);
+	save_deferred(r);
 }
 
 static bool is_run_of_vm(const struct change *c)
@@ -95,7 +95,7 @@ static int send_entry(struct vm_runs *r, uint32_t i, manager_reply_fn on_reply, 
 	return send_command(r, &command, on_reply, r, err);
 }
 
-// False: no leader has decided.
+// Handles the answer to the entry that was sent last. Returns false if no leader has decided.
 static bool take_answer(struct vm_runs *r, int code, const struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -106,7 +106,7 @@ static bool take_answer(struct vm_runs *r, int code, const struct error *err)
 	if (i == r->deferred.n || !dip_info_equal(&r->deferred.items[i].dip, asked))
 		return true;
 	if (code == 0 || (asked->move.step == MOVE_STOP && code != ERR_LIMIT)) {
-		forget(r, i);
+		forget_entry(r, i);
 		return true;
 	}
 	if (asked->move.step == MOVE_START)
@@ -133,7 +133,7 @@ void vm_runs_tend(struct vm_runs *r)
 		struct error err = {};
 		r->asked = r->deferred.items[r->next];
 		if (deferred_find(&r->deferred, &r->asked) != r->next) { // the file held something that is no entry
-			forget(r, r->next);
+			forget_entry(r, r->next);
 			continue;
 		}
 		const int code = send_entry(r, r->next, on_entry_reply, &err);
@@ -152,7 +152,7 @@ void vm_runs_on_link(struct vm_runs *r, bool is_up)
 
 // ---- commands of the socket ----
 
-static int defer(struct vm_runs *r, struct change_list *command, struct error *err)
+static int defer_command(struct vm_runs *r, struct change_list *command, struct error *err)
 {
 	const struct dip_info step = command->items[0].dip;
 	const int code = deferred_add(&r->deferred, command);
@@ -163,7 +163,7 @@ static int defer(struct vm_runs *r, struct change_list *command, struct error *e
 	log_info(step.move.step == MOVE_START ? "start-deferred" : "stop-deferred", "vm=%s dip=%s", step.vm,
 	         IP_ADDR_TEXT(&step.dip));
 	end_trouble(r, &step);
-	save(r);
+	save_deferred(r);
 	r->on_store(r->user);
 	return 0;
 }
@@ -172,14 +172,15 @@ static void ignore_reply(struct message *reply, const struct error *err, void *u
 {
 }
 
-// The store shows them already, so the managers must hear of them, and before the command that follows them.
+// Sends the deferred entries that have the same subject as the command. The store already shows these entries, so the
+// managers must get them, and must get them before the command.
 static void send_overtaken(struct vm_runs *r, const struct change_list *command)
 {
 	struct error err = {};
 	for (uint32_t k = 0; k < command->n; k++)
 		for (uint32_t i; (i = deferred_find(&r->deferred, &command->items[k])) < r->deferred.n;) {
 			(void)send_entry(r, i, ignore_reply, &err);
-			forget(r, i);
+			forget_entry(r, i);
 		}
 }
 
@@ -188,7 +189,7 @@ int vm_runs_submit(struct vm_runs *r, struct message *command, manager_reply_fn 
 {
 	*ret_is_done = uv_now(r->loop) >= r->defer_ms && deferred_admits(r->store, &command->changes);
 	if (*ret_is_done)
-		return defer(r, &command->changes, err);
+		return defer_command(r, &command->changes, err);
 	for (uint32_t i = 0; r->defer_ms != UINT64_MAX && i < command->changes.n; i++)
 		if (deferred_find(&r->deferred, &command->changes.items[i]) < r->deferred.n)
 			return error_set(err, ERR_UNAVAILABLE,

@@ -1,4 +1,5 @@
-// Of a snapshot (config.h): the tables that grow with the cluster. Each object is counted into them (by 1) or out of them (by -1).
+// Builds the tables of a snapshot (config.h) that grow with the cluster. Each object is counted into them with
+// `by` = 1, and out of them with `by` = -1.
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -6,7 +7,7 @@
 #include "common/model/objects/covered.h"
 #include "hostagent/core/config/config_build.h"
 
-// The slot of the key, or a free one.
+// Returns the index of the key's slot, or of a free slot if the key is absent.
 static uint32_t find_pair(const struct addr_pair_map *m, struct addr_ref key)
 {
 	uint32_t i = addr_map_start(key) & m->mask;

@@ -16,8 +16,8 @@ static uint32_t authorization_start(const void *slot)
 
 static const struct map_kind grounds = { sizeof(struct ground), authorization_is_used, authorization_start };
 
-// `c` may be NULL.
-static inline struct ground *find(const struct agent_config *c, const struct ground *key)
+// Returns the authorization with this key, or nullptr if there is none. `c` may be null.
+static inline struct ground *find_authorization(const struct agent_config *c, const struct ground *key)
 {
 	if (c == nullptr)
 		return nullptr;
@@ -33,23 +33,24 @@ static inline struct ground *find(const struct agent_config *c, const struct gro
 
 const struct ground *agent_config_find_authorization(const struct agent_config *c, const struct ground *key)
 {
-	return find(c, key);
+	return find_authorization(c, key);
 }
 
 const struct ground *agent_config_authorization_of_dip(const struct agent_config *c, struct addr_ref dip)
 {
-	return find(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = AUTHORIZATION_ALL });
+	return find_authorization(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = AUTHORIZATION_ALL });
 }
 
 const struct ground *agent_config_ground_of_snat(const struct agent_config *c, struct addr_ref dip, struct addr_ref vip)
 {
-	return find(c, &(struct ground){ .vip = vip, .dip = dip, .protocol = AUTHORIZATION_SNAT });
+	return find_authorization(c, &(struct ground){ .vip = vip, .dip = dip, .protocol = AUTHORIZATION_SNAT });
 }
 
 struct addr_ref agent_config_member_at(const struct agent_config *c, uint16_t port, struct addr_ref vip)
 {
 	for (uint32_t i = c->dips_of_port[port][addr_ref_is_ip6(vip)]; i != 0; i = c->dips[i - 1].next_of_port)
-		if (find(c, &(struct ground){ .vip = vip, .dip = c->dips[i - 1].ref, .protocol = AUTHORIZATION_PAIR }) !=
+		if (find_authorization(
+				c, &(struct ground){ .vip = vip, .dip = c->dips[i - 1].ref, .protocol = AUTHORIZATION_PAIR }) !=
 		    nullptr)
 			return c->dips[i - 1].ref;
 	return ADDR_REF_NONE;
@@ -81,10 +82,10 @@ const struct ground *agent_config_authorization_of_flow(const struct agent_confi
 		key.protocol = ip_protocol_of_endpoint(t->protocol);
 		key.port = agent_config_first_port(c, t->vip, t->vip_port, key.protocol);
 	}
-	const struct ground *g = find(c, &key);
+	const struct ground *g = find_authorization(c, &key);
 	if (g != nullptr && !(g->was_whole && t->dip_port == t->vip_port))
 		return g;
-	g = find(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = AUTHORIZATION_ALL });
+	g = find_authorization(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = AUTHORIZATION_ALL });
 	return g != nullptr && !addr_ref_equal(t->vip, t->dip) && is_denied_by_whole(c, t) ? nullptr : g;
 }
 
@@ -95,14 +96,14 @@ uint64_t agent_config_hash_name(const struct agent_config *c, const char *name)
 	return name[0] == '\0' ? 0 : hash_bytes(name, strlen(name), c->grounds.seed) | 1;
 }
 
-// A first name makes no other owner.
+// Returns true if one name's hash has replaced another's. Getting a name for the first time is not a change of owner.
 static bool is_other(uint64_t before, uint64_t now)
 {
 	return before != 0 && before != now;
 }
 
-// `old`: the same one in the snapshot before, or NULL.
-static void put(struct config_build *b, struct ground g, const struct ground *old, bool has_other_vm)
+// Inserts or replaces an authorization. `old` is its counterpart in the previous snapshot, or null.
+static void put_authorization(struct config_build *b, struct ground g, const struct ground *old, bool has_other_vm)
 {
 	struct ground_map *m = &b->config->grounds;
 	if (old != nullptr && (has_other_vm || is_other(old->tenant, g.tenant)))
@@ -111,7 +112,7 @@ static void put(struct config_build *b, struct ground g, const struct ground *ol
 		g.handover = old->handover;
 	if (old != nullptr)
 		g.vm_handover = has_other_vm ? g.handover : old->vm_handover;
-	struct ground *same = find(b->config, &g);
+	struct ground *same = find_authorization(b->config, &g);
 	if (same != nullptr)
 		*same = g;
 	else if (b->code == 0)
@@ -127,7 +128,7 @@ static void put_outside(struct config_build *b, const struct ip_addr *dip, const
 	const struct ground g = { .vip = config_handle(b, addr),
 		                      .dip = config_handle(b, dip),
 		                      .protocol = AUTHORIZATION_SNAT };
-	put(b, g, nullptr, false);
+	put_authorization(b, g, nullptr, false);
 }
 
 static void put_dip(struct config_build *b, const struct dip_info *info)
@@ -140,13 +141,13 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 		                .tenant = policy != nullptr ? agent_config_hash_name(b->config, policy->tenant) : 0,
 		                .vm = (uint32_t)agent_config_hash_name(b->config, info->vm),
 		                .interface = (uint32_t)agent_config_hash_name(b->config, info->interface) };
-	const struct ground *old = find(b->previous, &g);
+	const struct ground *old = find_authorization(b->previous, &g);
 	// An attachment may rename the VM at its interface. A start never does: the address was deleted in between.
 	const bool has_other_vm =
 		old != nullptr && is_other(old->vm, g.vm) && (old->interface != g.interface || info->declared != 0);
 	g.had_no_groups =
 		policy == nullptr || policy->n_groups == 0 || (old != nullptr && old->had_no_groups && !has_other_vm);
-	put(b, g, old, has_other_vm);
+	put_authorization(b, g, old, has_other_vm);
 	put_outside(b, &info->dip, info->host);
 	put_outside(b, &info->dip, info->move.other_host);
 	put_outside(b, &info->dip, info->move.first_host);
@@ -160,12 +161,13 @@ void config_set_dip_grounds(struct config_build *b)
 
 static void remove_authorization(struct agent_config *c, const struct ground *key)
 {
-	const struct ground *g = find(c, key);
+	const struct ground *g = find_authorization(c, key);
 	if (g != nullptr)
 		map_remove(MAP_OF(&grounds, &c->grounds), (uint32_t)(g - c->grounds.slots));
 }
 
-// The first call for a DIP counts. One that is no longer listed keeps the port that it had.
+// Counts a DIP's authorization for a part of a VIP in or out. Only the first call for a DIP takes effect. A DIP that is
+// no longer listed keeps the port that it had.
 static void count_part(struct config_build *b, struct ground g, const struct ip_addr *dip, bool is_listed, int by)
 {
 	g.dip = config_handle(b, dip);
@@ -176,19 +178,19 @@ static void count_part(struct config_build *b, struct ground g, const struct ip_
 		remove_authorization(b->config, &g);
 		remove_authorization(b->config, &pair);
 	}
-	if (by < 0 || find(b->config, &g) != nullptr)
+	if (by < 0 || find_authorization(b->config, &g) != nullptr)
 		return;
-	const struct ground *old = find(b->previous, &g);
+	const struct ground *old = find_authorization(b->previous, &g);
 	if (old != nullptr) {
 		g.asked_port = is_listed ? g.asked_port : old->asked_port;
 		g.as_is = is_listed ? g.as_is : old->as_is;
 		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
 	}
 	const struct ground whole = { .vip = g.vip, .dip = g.dip, .protocol = AUTHORIZATION_ALL };
-	g.was_whole &= old != nullptr ? old->was_whole : find(b->previous, &whole) != nullptr;
-	const struct ground *old_pair = find(b->previous, &pair);
-	put(b, g, old_pair, false);
-	put(b, pair, old_pair, false);
+	g.was_whole &= old != nullptr ? old->was_whole : find_authorization(b->previous, &whole) != nullptr;
+	const struct ground *old_pair = find_authorization(b->previous, &pair);
+	put_authorization(b, g, old_pair, false);
+	put_authorization(b, pair, old_pair, false);
 }
 
 static void count_endpoint(struct config_build *b, struct ground g, const struct endpoint *e,

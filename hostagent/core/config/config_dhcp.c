@@ -1,12 +1,12 @@
-// Of a snapshot (config.h): what DHCP and router advertisements tell each VM.
+// Builds the part of a snapshot (config.h) that DHCP and router advertisements send to each VM.
 //
-// A guest can use only one default route, and the agent drops what leaves by the wrong NIC. So of a VM's members, only
-// the one that needs it most gets the default route, and each gets the routes of its own network.
+// A guest can use only one default route, and the agent drops packets that leave by the wrong NIC. So only the member
+// of a VM that needs the default route most gets it, and each member gets the routes of its own network.
 #include <string.h>
 
 #include "hostagent/core/config/config_build.h"
 
-// NULL: the port's DIPs are plain ones.
+// Returns the port's network, or nullptr if the port's DIPs are not members of a network.
 static const struct network *network_at(struct config_build *b, uint16_t port)
 {
 	const struct agent_network *n = b->config->network_of_port[port];
@@ -120,7 +120,7 @@ static void add_routes(struct config_build *b, struct agent_dhcp *dhcp, uint16_t
 			add_route(dhcp, network->routes[i].destination.prefix);
 }
 
-// Two tenants may have VMs of one name.
+// Compares the owners as well as the names, because two tenants may have VMs with the same name.
 static bool is_same_vm(struct config_build *b, uint16_t lease, uint16_t other)
 {
 	const struct agent_config *c = b->config;
@@ -204,7 +204,7 @@ void config_choose_default_nics(struct config_build *b)
 	uint8_t needs[AGENT_PORTS_MAX][2] = {};
 	uint64_t best[AGENT_PORTS_MAX][2] = {}; // by the port of each VM's first NIC
 	rate_nics(b, needs);
-	for (int pass = 0; pass < 2; pass++) { // the second one knows the best of all NICs
+	for (int pass = 0; pass < 2; pass++) { // the second pass knows the best merit of each VM
 		for (uint32_t i = 0; i < c->n_dips; i++) {
 			struct agent_dhcp *dhcp = &c->dhcp[i];
 			if (dhcp->first_of_vm == 0)

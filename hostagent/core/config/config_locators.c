@@ -1,4 +1,4 @@
-// Of a snapshot (config.h): the locators of members (path/network/locators.h).
+// Builds the tables of a snapshot (config.h) that hold the members' locators (path/network/locators.h).
 #include "common/model/objects/covered.h"
 #include "hostagent/core/config/config_build.h"
 
@@ -12,7 +12,8 @@ static void forget_locator(struct agent_config *c, struct addr_ref dip)
 		config_remove_pair(&c->located, locator);
 }
 
-// A DIP that this host has is never older than its policy, and shows a switch before the managers know of it.
+// Prefers this host's record of the DIP to the DIP's policy. The record is never older than the policy, and shows a
+// switch before the managers know of it.
 static struct ip_addr find_locator(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);

@@ -1,5 +1,6 @@
-// Of a snapshot (config.h): the services without connections, by the port of their DIP. Such a server may speak first, and then the
-// endpoint that it speaks for has to be found. And the endpoints with a range of ports, which no hash table finds.
+// Builds two sorted lists of a snapshot (config.h). The first has the connectionless services by their DIP's port. Such
+// a server may send first, and the agent must then find the endpoint that it sends for. The second has the endpoints
+// with a range of ports, which a hash table cannot find.
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,8 +25,8 @@ static int compare_services(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-// The first one that does not stand before `order`.
-static uint32_t find(const struct agent_services *s, uint64_t order)
+// Returns the index of the first service that does not sort before `order`.
+static uint32_t find_first_service(const struct agent_services *s, uint64_t order)
 {
 	uint32_t low = 0;
 	uint32_t high = s->n;
@@ -42,7 +43,7 @@ static uint32_t find(const struct agent_services *s, uint64_t order)
 static const struct agent_service *find_between(const struct agent_services *s, uint64_t least, uint64_t most,
                                                 uint32_t *ret_n)
 {
-	const uint32_t first = find(s, least);
+	const uint32_t first = find_first_service(s, least);
 	uint32_t n = 0;
 	while (first + n < s->n && n < AGENT_SERVICES_MAX && service_order(&s->list[first + n]) <= most)
 		n++;
@@ -85,12 +86,13 @@ uint32_t agent_config_count_users(const struct agent_config *c, struct addr_ref 
 
 bool agent_config_has_service(const struct agent_config *c, struct addr_ref dip)
 {
-	const uint32_t i = find(&c->services, order_of(dip, 0, 0));
+	const uint32_t i = find_first_service(&c->services, order_of(dip, 0, 0));
 	return i < c->services.n && addr_ref_equal(c->services.list[i].endpoint.dip, dip);
 }
 
-// At the end while the snapshot is built, which config_end_services sorts.
-static void add(struct config_build *b, const struct agent_service *service)
+// Inserts a service in its sorted place. While a new snapshot is built, appends it instead, and config_end_services
+// sorts the list.
+static void insert_service(struct config_build *b, const struct agent_service *service)
 {
 	struct agent_services *s = &b->config->services;
 	struct agent_service *list = memory_grow(s->list, s->n, &s->capacity, sizeof *list);
@@ -100,15 +102,15 @@ static void add(struct config_build *b, const struct agent_service *service)
 		return;
 	}
 	s->list = list;
-	const uint32_t at = b->is_new ? s->n : find(s, service_order(service));
+	const uint32_t at = b->is_new ? s->n : find_first_service(s, service_order(service));
 	memmove(list + at + 1, list + at, (s->n - at) * sizeof *list);
 	list[at] = *service;
 	s->n++;
 }
 
-static void take_away(struct agent_services *s, const struct agent_endpoint *e)
+static void remove_service(struct agent_services *s, const struct agent_endpoint *e)
 {
-	uint32_t at = find(s, order_of(e->dip, e->dip_port, e->protocol));
+	uint32_t at = find_first_service(s, order_of(e->dip, e->dip_port, e->protocol));
 	while (memcmp(&s->list[at].endpoint, e, sizeof *e) != 0)
 		at++;
 	access_list_unref(s->list[at].access);
@@ -121,12 +123,12 @@ void config_count_service(struct config_build *b, const struct agent_service *se
 	if (service->endpoint.protocol == IP_PROTO_TCP && service->last_port == 0)
 		return;
 	if (by < 0) {
-		take_away(&b->config->services, &service->endpoint);
+		remove_service(&b->config->services, &service->endpoint);
 		return;
 	}
 	if (service->access != nullptr)
 		(void)access_list_ref(service->access);
-	add(b, service);
+	insert_service(b, service);
 }
 
 // ---- Ranges, by the VIP's port ----
@@ -136,7 +138,7 @@ static int compare_to_range(const void *place, const void *range)
 	return *(const uint64_t *)place <= ((const struct agent_range *)range)->last ? -1 : 1;
 }
 
-// The first one that does not end before `place`.
+// Returns the index of the first range that does not end before `place`.
 static uint32_t find_range(const struct agent_ranges *r, uint64_t place)
 {
 	bool found;

@@ -1,4 +1,4 @@
-// Of a snapshot (config.h): wholes.h.
+// Builds the table of floating IPs (wholes.h) in a snapshot (config.h).
 #include "common/base/memory.h"
 #include "common/packet/address_nat.h"
 #include "common/packet/checksum.h"
@@ -99,8 +99,9 @@ static void count_length(struct whole_map *m, uint32_t bits, int by)
 	m->lengths |= (unsigned __int128)(m->n_of_length[bits] > 0) << bits;
 }
 
-// While one change is being made, a DIP may stand for the VIP that it gets and for the one that it loses.
-static void take_away(struct whole_map *m, struct addr_ref key, struct addr_ref vip)
+// Removes the entry that has both the key and the VIP. During a change, a DIP may be the key of two entries: one for
+// the VIP that it gets, and one for the VIP that it loses.
+static void remove_whole(struct whole_map *m, struct addr_ref key, struct addr_ref vip)
 {
 	for (uint32_t i = whole_map_start(key) & m->mask; whole_is_used(&m->slots[i]); i = (i + 1) & m->mask) {
 		if (!addr_ref_equal(m->slots[i].key, key) || !addr_ref_equal(m->slots[i].vip, vip))
@@ -112,10 +113,11 @@ static void take_away(struct whole_map *m, struct addr_ref key, struct addr_ref 
 	}
 }
 
-static void add(struct config_build *b, const struct agent_whole *w)
+static void insert_whole(struct config_build *b, const struct agent_whole *w)
 {
 	struct whole_map *m = &b->config->wholes;
-	config_note(b, b->code != 0 ? 0 : map_insert(MAP_OF(&wholes, m), w));
+	if (b->code == 0)
+		config_note(b, map_insert(MAP_OF(&wholes, m), w));
 	if (b->code == 0)
 		count_length(m, w->prefix_bits, 1);
 	else
@@ -136,8 +138,8 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 		                     .prefix_bits =
 		                         vip->vm.as_is && !ip_addr_is_v4(&vip->vip) ? vip->vm.prefix_bits & 127 : 0 };
 	if (by < 0) {
-		take_away(&c->wholes, w.vip, w.vip);
-		take_away(&c->wholes, w.dip, w.vip);
+		remove_whole(&c->wholes, w.vip, w.vip);
+		remove_whole(&c->wholes, w.dip, w.vip);
 		return;
 	}
 	if (agent_config_is_machine(c, w.dip)) // the VIP is older than the host
@@ -153,11 +155,11 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 		c->may_have_whole[w.port] = true;
 		c->may_lease_floating |= w.by_dhcp;
 	}
-	add(b, &w);
+	insert_whole(b, &w);
 	w.key = w.dip;
 	w.rules = nullptr;
 	if (w.port != AGENT_NO_PORT && !w.as_is)
-		add(b, &w);
+		insert_whole(b, &w);
 }
 
 int config_init_wholes(struct agent_config *c)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/networks/vm_identity.h"
 #include "common/model/objects/machine.h"
 #include "common/model/walls/declared_policy.h"
@@ -19,8 +20,9 @@ static bool is_meant_member(const struct network *network, const struct dip_info
 	return ip_addr_is_unspecified(&step->dip) ? dip_info_is_same_card(dip, step) : ip_addr_equal(&address, &step->dip);
 }
 
-// The store's lowest address above *after that the step means and that is its VM's on this host. NULL: there is none.
-// Only a step that names a network can mean several. *after begins as all 0.
+// Returns the lowest address above *after that the step refers to and that belongs to the step's VM on this host, or
+// nullptr if there is none. Only a step that names a network can refer to several addresses. *after starts as all
+// zeros.
 static const struct dip_info *next_own(const struct store *store, const struct dip_info *step, struct ip_addr *after)
 {
 	const struct network *network = store_lookup_network(store, &step->move.network);
@@ -51,7 +53,8 @@ static bool awaits_first_start(const struct dip_info *dip)
 	return dip->is_stopped && dip->interface[0] == '\0';
 }
 
-// A bare address does not say whose it is, nor whether its VM runs. An owner from before a reboot may be outdated.
+// Returns true if the address is known to belong to a VM. A bare address names no owner, and does not show whether its
+// VM runs. An owner from before a reboot may be outdated.
 static bool is_taken(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_address(store, addr);
@@ -145,7 +148,8 @@ int deferred_add(struct change_list *list, struct change_list *command)
 
 // ---- the store ----
 
-// The rest of the attachment stays: if the VM comes back as it was, the managers see no change, and send none.
+// Marks the DIP as stopped, and keeps the rest of its attachment. If the VM comes back as it was, the managers see no
+// change, and send none.
 static int set_aside(struct store *store, const struct dip_info *dip)
 {
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
@@ -153,7 +157,7 @@ static int set_aside(struct store *store, const struct dip_info *dip)
 	return store_apply(store, &put);
 }
 
-// The VM of an address, or of a step, which may name its network instead.
+// Identifies the VM of an address or of a step. A step may name its network instead of an address.
 static struct vm_identity identify_vm(const struct store *store, const struct dip_info *dip)
 {
 	for (uint32_t i = 0; ip_addr_is_unspecified(&dip->move.network) && i < store->networks.n; i++) {
@@ -177,7 +181,7 @@ static const struct dip_info *find_occupant(const struct store *store, const str
 	return nullptr;
 }
 
-static int place(struct change_list *list, struct store *store, uint32_t i)
+static int apply_start(struct change_list *list, struct store *store, uint32_t i)
 {
 	const struct change_list entry = deferred_entry(list, i);
 	const struct dip_policy *named = find_named_policy(&entry);
@@ -205,20 +209,22 @@ static int place(struct change_list *list, struct store *store, uint32_t i)
 	return 0;
 }
 
-// All leave their interfaces first, since VMs may have swapped theirs. A VM that is expected elsewhere still has flows to hand over.
+// Takes all VMs off their interfaces before it applies any start, since VMs may have swapped interfaces. A VM that is
+// expected on another host is skipped, because it still has flows to hand over.
 int deferred_apply(struct change_list *list, struct store *store)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < list->n; i++) {
-		struct ip_addr after = { { 0 } };
-		const struct dip_info *own;
-		while (code == 0 && is_step(&list->items[i]) && (own = next_own(store, &list->items[i].dip, &after)) != nullptr)
-			code = own->move.is_incoming ? 0 : set_aside(store, own);
+	for (uint32_t i = 0; i < list->n; i++) {
+		if (!is_step(&list->items[i]))
+			continue;
+		struct ip_addr after = {};
+		for (const struct dip_info *own; (own = next_own(store, &list->items[i].dip, &after)) != nullptr;)
+			if (!own->move.is_incoming)
+				TRY(set_aside(store, own));
 	}
-	for (uint32_t i = 0; code == 0 && i < list->n; i++)
+	for (uint32_t i = 0; i < list->n; i++)
 		if (is_step(&list->items[i]) && list->items[i].dip.move.step == MOVE_START)
-			code = place(list, store, i);
-	return code;
+			TRY(apply_start(list, store, i));
+	return 0;
 }
 
 // The route to the VM stays as it is.

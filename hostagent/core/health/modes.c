@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "hostagent/core/config/config.h"
 
@@ -78,20 +79,19 @@ static int list_dip(const struct mode_listing *l, const struct ip_addr *dip)
 	return 0;
 }
 
-// It lists some DIPs several times.
+// Lists the endpoint's present and former DIPs on this host. Some DIPs are listed several times.
 static int list_endpoint(struct mode_listing *l, const struct endpoint *e)
 {
 	l->endpoint = e;
 	l->history = vip_history_lookup(store_lookup_history(l->store, &l->vip->vip), e->protocol, e->port);
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < e->n_dips; i++)
-		code = list_dip(l, &e->dips[i].dip);
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		TRY(list_dip(l, &e->dips[i].dip));
 	if (l->history == nullptr)
-		return code;
+		return 0;
 	struct history_walk walk = {};
-	for (const struct ip_addr *dip; code == 0 && (dip = endpoint_history_next_dip(l->history, &walk)) != nullptr;)
-		code = list_dip(l, dip);
-	return code;
+	for (const struct ip_addr *dip; (dip = endpoint_history_next_dip(l->history, &walk)) != nullptr;)
+		TRY(list_dip(l, dip));
+	return 0;
 }
 
 static int list_backends(struct modes *m, const struct store *store, const char *host)
@@ -100,8 +100,8 @@ static int list_backends(struct modes *m, const struct store *store, const char 
 	for (uint32_t i = 0; i < store->vips.n; i++) {
 		l.vip = store_vip(store, i);
 		for (uint32_t k = 0; k < l.vip->n_endpoints; k++)
-			if (endpoint_has_modes(l.vip, &l.vip->endpoints[k]) && list_endpoint(&l, &l.vip->endpoints[k]) != 0)
-				return ERR_NO_MEMORY;
+			if (endpoint_has_modes(l.vip, &l.vip->endpoints[k]))
+				TRY(list_endpoint(&l, &l.vip->endpoints[k]));
 	}
 	if (m->n == 0)
 		return 0;
@@ -132,27 +132,25 @@ static struct mode_state inherit_state(const struct mode_entry *e, const struct 
 
 int modes_configure(struct modes *m, const struct store *store, const char *host, struct mono_time now)
 {
+	SCOPED(modes_fini)
 	struct modes next = { .needs_own_mux = store->muxes.n > 1 && has_own_mux(store, host),
 		                  .has_changed = m->has_changed,
 		                  .started = m->started,
 		                  .own_mux_heard = m->own_mux_heard };
-	if (list_backends(&next, store, host) != 0) {
-		modes_fini(&next);
-		return ERR_NO_MEMORY;
-	}
+	TRY(list_backends(&next, store, host));
 	for (uint32_t i = 0; i < next.n; i++)
 		next.items[i].state = inherit_state(&next.items[i], lookup_entry(m, &next.items[i].subject), now);
 	for (uint32_t i = 0; i < m->n; i++)
 		if (m->items[i].state.mode != MODE_ACTIVE && lookup_entry(&next, &m->items[i].subject) == nullptr)
 			next.has_changed = true;
 	modes_fini(m);
-	*m = next;
+	*m = TAKE(next);
 	return 0;
 }
 
 // ---- Notices ----
 
-// The mux's slot, or else the one that expires first.
+// Returns the mux's slot, or else the slot that expires first.
 static struct mode_user *find_user(struct mode_state *s, uint32_t mux_tag)
 {
 	struct mode_user *oldest = s->users;

@@ -29,7 +29,7 @@ int map_init(struct map m)
 	return set_slots(m, SLOTS_MIN);
 }
 
-static void put(struct map m, const void *item)
+static void put_in_free_slot(struct map m, const void *item)
 {
 	uint32_t i = m.kind->start(item) & *m.mask;
 	while (m.kind->is_used(slot_at(m, i)))
@@ -37,29 +37,30 @@ static void put(struct map m, const void *item)
 	memcpy(slot_at(m, i), item, m.kind->slot_bytes);
 }
 
-static int grow(struct map m)
+static int double_slots(struct map m)
 {
 	char *old = *m.slots;
 	const uint32_t n_old = *m.mask + 1;
 	TRY(set_slots(m, n_old * 2));
 	for (uint32_t i = 0; i < n_old; i++)
 		if (m.kind->is_used(old + i * m.kind->slot_bytes))
-			put(m, old + i * m.kind->slot_bytes);
+			put_in_free_slot(m, old + i * m.kind->slot_bytes);
 	memory_free(old);
 	return 0;
 }
 
 int map_insert(struct map m, const void *item)
 {
-	int code = (*m.mask + 1 < SLOTS_SPARSE ? 8 : 2) * (*m.n + 1) > *m.mask + 1 ? grow(m) : 0;
-	if (code != 0)
-		return code;
-	put(m, item);
+	const uint32_t n_slots = *m.mask + 1;
+	if ((n_slots < SLOTS_SPARSE ? 8 : 2) * (*m.n + 1) > n_slots)
+		TRY(double_slots(m));
+	put_in_free_slot(m, item);
 	++*m.n;
 	return 0;
 }
 
-// Those behind it move up, so that no search ends before what it looks for (Knuth, volume 3, 6.4, algorithm R).
+// Moves later items into the hole, so that no search stops at an empty slot before its item (Knuth, volume 3, 6.4,
+// algorithm R).
 void map_remove(struct map m, uint32_t i)
 {
 	uint32_t hole = i;

@@ -24,7 +24,8 @@ const char *control_dip_state(const struct control *c, const struct agent_dip *d
 	return "missing-interface";
 }
 
-// What keeps packets from the VM, for people; buf has room for CAUSE_BYTES. NULL: nothing is known.
+// Describes the fault that keeps packets from the VM, or returns nullptr if none is known. `buf` has room for
+// CAUSE_BYTES.
 static const char *find_trouble(const struct control *c, const struct agent_dip *dip, char *buf)
 {
 	static const char *const problems[] = {
@@ -44,7 +45,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	case VM_PORT_OPEN: break;
 	case VM_PORT_STARTING:
 	case VM_PORT_DOWN: return "interface down";
-	case VM_PORT_REFUSED: // that has a trouble
+	case VM_PORT_REFUSED: // data_plane_port_trouble has already described this case
 	case VM_PORT_FAILED: return "port-failed";
 	case VM_PORT_MISSING:
 	case VM_PORT_UNUSED: return PORT_NO_INTERFACE;
@@ -60,7 +61,8 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	return move_control_find_trouble(c->moves, &dip->dip, buf);
 }
 
-// What the prober is to know of the VM's port. A VM with another MAC gets nothing either.
+// Returns the state of the VM's port for the prober. An open port with a fault, such as a wrong MAC, counts as down,
+// because the VM gets no packets then either.
 static enum prober_port look_at_port(const struct control *c, const struct agent_dip *dip, bool has_trouble)
 {
 	const enum vm_port_state state = dip->problem == DIP_OK ? data_plane_port_state(c->dp, dip->port) : VM_PORT_UNUSED;
@@ -98,7 +100,8 @@ static bool is_refused(const struct control *c, const char *interface)
 	return false;
 }
 
-// Attachments that came with the configuration, and cannot be refused but here.
+// Raises and ends the alarms for refused interfaces. An attachment that came with the configuration can be refused only
+// on this host.
 static void note_refused(struct control *c)
 {
 	const struct agent_config *config = data_plane_get_config(c->dp);

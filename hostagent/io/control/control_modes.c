@@ -1,5 +1,6 @@
 // Connects core/health/modes.h to the probes, the log and the workers.
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/bpf/loader/shared_uplink.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
@@ -47,7 +48,7 @@ static void log_mode(const struct mode_entry *e, enum backend_mode before, void 
 static void assign_addresses(struct control *c)
 {
 	const struct mono_time now = now_of_loop(c);
-	struct assigned_address *list = memory_array(c->modes.n, sizeof *list);
+	SCOPED_MEMORY struct assigned_address *list = memory_array(c->modes.n, sizeof *list);
 	struct error err = {};
 	uint32_t n = 0;
 	if (list == nullptr)
@@ -61,7 +62,6 @@ static void assign_addresses(struct control *c)
 		node_trouble_begin(&c->troubles, TROUBLE_NETWORK_BROKEN, "assign_address", "%s", err.text);
 	else
 		node_trouble_end(&c->troubles, TROUBLE_NETWORK_BROKEN, "assign_address");
-	memory_free(list);
 }
 
 // If memory is short, the next call tries again.

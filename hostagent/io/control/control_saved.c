@@ -15,7 +15,7 @@
 #define SAVE_DELAY_MS 200 // many updates in a row are one write, as fast as they may follow each other
 #define BOOT_SAVE_DELAY_MS 100 // these two are a mux's, so that both programs of a server boot with the same version
 #define BOOT_SAVE_EVERY_MS 1000
-#define SEEN_SAVES 16 // in snat_gone_s: how closely a restarted agent knows when there was a leader last
+#define SEEN_SAVES 16 // per snat_gone_s; sets how closely a restarted agent knows when it last had a leader
 #define SEEN_SAVE_MS_MIN 1000
 #define SEEN_SAVE_MS_MAX 600000
 #define CLOCK_DRIFT_MS 60000 // a clock that is further behind the file says nothing about its age
@@ -108,7 +108,7 @@ void control_save_seen(struct control *c)
 
 // ---- Loading ----
 
-// How long ago the agent last had a leader. If the clock cannot tell, the leases count as expired.
+// Returns how long ago the agent last had a leader. If the clock cannot tell, the leases count as expired.
 static uint64_t compute_unseen_ms(uint64_t seen_ms, int64_t clock_step_ms)
 {
 	const int64_t age_ms = (int64_t)(clock_ms(CLOCK_REALTIME) - seen_ms - (uint64_t)clock_step_ms);
@@ -133,16 +133,13 @@ bool control_has_used_boot_state(const struct control *c)
 struct log_position control_read_boot_position(const struct control *c)
 {
 	const struct store_copy copy = locate_boot_state(&c->config->node);
-	struct snat_image leases = {};
-	struct store store;
+	SCOPED(snat_image_fini) struct snat_image leases = {};
+	SCOPED(store_fini) struct store store = {};
 	store_init(&store);
 	struct error err = {};
 	if (store_file_load_copy(&copy, &store, &leases, &err) != 0)
 		log_warn("last-config-not-used", "code=%s text=\"%s\"", error_code_name(err.code), err.text);
-	const struct log_position position = store.cluster.position;
-	snat_image_fini(&leases);
-	store_fini(&store);
-	return position;
+	return store.cluster.position;
 }
 
 static int load_boot_state(struct control *c, struct error *err)

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pages.h"
 
@@ -24,10 +25,8 @@ static void remove_file(struct flow_files *f, uint32_t shard)
 static int add_shard(struct flow_files *f, const struct flow_file_config *config, struct error *err)
 {
 	struct flow_table *t = &f->tables.of[config->shard];
-	int code = flow_file_open(&f->files[config->shard], config, t, err);
-	if (code != 0)
-		return code;
-	code = f->tables.of[HOST_SHARD].lacks_room6 ? 0 : give_room6(t, err);
+	TRY(flow_file_open(&f->files[config->shard], config, t, err));
+	const int code = f->tables.of[HOST_SHARD].lacks_room6 ? 0 : give_room6(t, err);
 	if (code == 0)
 		f->tables.n_shards++;
 	else if (t->n_flows == 0)
@@ -49,9 +48,8 @@ int flow_files_open(struct flow_files *f, const struct flow_file_config *config,
 	for (one.shard = 0; one.shard < AGENT_WORKERS_MAX; one.shard++) {
 		struct flow_file *file = &f->files[one.shard];
 		struct flow_table *t = &f->tables.of[one.shard];
-		const int code = file->map != nullptr ? 0 : flow_file_open_left(file, &one, t, err);
-		if (code != 0)
-			return code;
+		if (file->map == nullptr)
+			TRY(flow_file_open_left(file, &one, t, err));
 		n_flows += t->n_flows;
 		is_restored |= file->is_restored;
 		has_room6 |= t->n_flows > 0 && !t->lacks_room6;

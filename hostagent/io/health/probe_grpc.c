@@ -20,7 +20,7 @@ struct probe_grpc {
 	char objection[PROBE_OBJECTION_BYTES];
 };
 
-static void fail(struct probe_grpc *g, const char *what, uint32_t error_code)
+static void fail_probe(struct probe_grpc *g, const char *what, uint32_t error_code)
 {
 	if (g->is_decided)
 		return;
@@ -31,7 +31,7 @@ static void fail(struct probe_grpc *g, const char *what, uint32_t error_code)
 	g->is_decided = true;
 }
 
-// ---- What nghttp2 calls ----
+// ---- nghttp2's callbacks ----
 
 static ssize_t on_body_wanted(nghttp2_session *session, int32_t stream, uint8_t *buf, size_t size, uint32_t *flags,
                               nghttp2_data_source *source, void *user)
@@ -80,7 +80,7 @@ static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t e
 {
 	struct probe_grpc *g = user;
 	if (stream == g->stream)
-		fail(g, "stream reset", error_code);
+		fail_probe(g, "stream reset", error_code);
 	return 0;
 }
 
@@ -88,7 +88,7 @@ static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t e
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
 	if (frame->hd.type == NGHTTP2_GOAWAY)
-		fail(user, "connection error", frame->goaway.error_code);
+		fail_probe(user, "connection error", frame->goaway.error_code);
 	return 0;
 }
 
@@ -109,25 +109,25 @@ static int open_session(struct probe_grpc *g)
 	return code == 0 ? 0 : ERR_NO_MEMORY;
 }
 
-static nghttp2_nv header(const char *name, const char *value)
+static nghttp2_nv make_header(const char *name, const char *value)
 {
 	return (nghttp2_nv){ (uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value), NGHTTP2_NV_FLAG_NONE };
 }
 
-static int submit(struct probe_grpc *g, const struct probe_what *what)
+static int submit_request(struct probe_grpc *g, const struct probe_what *what)
 {
 	static const nghttp2_settings_entry no_push = { NGHTTP2_SETTINGS_ENABLE_PUSH, 0 };
 	static const nghttp2_data_provider body = { .read_callback = on_body_wanted };
 	char authority[PROBE_AUTHORITY_BYTES];
 	probe_what_authority(what, authority);
 	const nghttp2_nv headers[] = {
-		header(":method", "POST"),
-		header(":scheme", probe_what_is_tls(what) ? "https" : "http"),
-		header(":path", GRPC_HEALTH_PATH),
-		header(":authority", authority),
-		header("te", "trailers"),
-		header("content-type", "application/grpc"),
-		header("user-agent", "ananta-probe"),
+		make_header(":method", "POST"),
+		make_header(":scheme", probe_what_is_tls(what) ? "https" : "http"),
+		make_header(":path", GRPC_HEALTH_PATH),
+		make_header(":authority", authority),
+		make_header("te", "trailers"),
+		make_header("content-type", "application/grpc"),
+		make_header("user-agent", "ananta-probe"),
 	};
 	g->n_request = grpc_health_write(what->service, g->request);
 	if (nghttp2_submit_settings(g->session, NGHTTP2_FLAG_NONE, &no_push, 1) != 0)
@@ -139,7 +139,7 @@ static int submit(struct probe_grpc *g, const struct probe_what *what)
 struct probe_grpc *probe_grpc_create(const struct probe_what *what)
 {
 	struct probe_grpc *g = memory_array(1, sizeof *g);
-	if (g != nullptr && open_session(g) == 0 && submit(g, what) == 0)
+	if (g != nullptr && open_session(g) == 0 && submit_request(g, what) == 0)
 		return g;
 	probe_grpc_destroy(g);
 	return nullptr;
@@ -160,7 +160,7 @@ int probe_grpc_receive(struct probe_grpc *g, const uint8_t *bytes, size_t n)
 	if (code == NGHTTP2_ERR_NOMEM)
 		return ERR_NO_MEMORY;
 	if (code < 0)
-		fail(g, "connection error", NGHTTP2_PROTOCOL_ERROR);
+		fail_probe(g, "connection error", NGHTTP2_PROTOCOL_ERROR);
 	return 0;
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/io/netlink/netlink.h"
+#include "common/io/os/scoped.h"
 #include "hostagent/core/health/probes/probe_ports.h"
 
 #define KUBE_PROXY_HEALTH_PORT 10256
@@ -46,13 +47,10 @@ static bool has_listener(const struct ip_addr *addr, uint16_t port)
 {
 	union probe_address at;
 	const socklen_t n = probe_address_fill(&at, addr, port);
-	const int fd = socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (fd < 0)
+	SCOPED_FD const int fd = socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd < 0 || !set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1))
 		return false;
-	const bool is_taken =
-		set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) && bind(fd, &at.any, n) != 0 && errno == EADDRINUSE;
-	close(fd);
-	return is_taken;
+	return bind(fd, &at.any, n) != 0 && errno == EADDRINUSE;
 }
 
 // k3s and hardened clusters bind kube-proxy's health port to the loopback address, while the node serves on all others.
@@ -87,8 +85,9 @@ static int give_up(int fd, const char *what, struct error *err)
 	return code;
 }
 
-// SO_DONTROUTE with a device: the kernel asks for the DIP itself, whatever its routes say; over IPv6 it does not know this option,
-// and a route of its own that is for the probe address does the same (dpdk/data_plane.c).
+// Opens a socket that is bound to the device with SO_DONTROUTE, so that the kernel resolves the DIP directly, whatever
+// its routes say. IPv6 ignores this option. There, a route for the probe address has the same effect
+// (dpdk/data_plane_start.c).
 static int open_socket(const struct probe_what *what, int type, const char *device, struct error *err)
 {
 	int fd = socket(ip_addr_is_v4(&what->dip) ? AF_INET : AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -119,10 +118,10 @@ static bool reset_on_close(int fd)
 	return setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once) == 0;
 }
 
-// TCP_QUICKACK off: what the VM sends is acknowledged with the request and with the FIN, three packets in the place of six (tcp(7)).
-// Not where the server writes several times in a row, and Nagle's algorithm would wait for that.
-// IP_BIND_ADDRESS_NO_PORT, which is of both families: the port is chosen with the destination, so that connections that have just
-// closed do not use the ports up.
+// With TCP_QUICKACK off, the request and the FIN acknowledge the VM's segments, so a probe sends three packets instead
+// of six (tcp(7)). The option stays on if the server writes several times in a row, because Nagle's algorithm would
+// wait for the delayed ACK. IP_BIND_ADDRESS_NO_PORT works for both families. It lets the kernel choose the port
+// together with the destination, so that recently closed connections do not use up the ports.
 int probe_open_tcp(const struct probe_what *what, const struct ip_addr *source, const char *device, struct error *err)
 {
 	const bool is_one_exchange = what->type == PROBE_TCP || what->type == PROBE_HTTP;

@@ -3,11 +3,12 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "hostagent/core/health/probes/http_status.h"
 #include "hostagent/io/health/probe_grpc.h"
 
-#define OUTPUT_BYTES 2048 // the longest flight has some 700
+#define OUTPUT_BYTES 2048 // the longest TLS flight has about 700 bytes
 
 struct probe_stream {
 	struct probe_what what;
@@ -27,8 +28,8 @@ static bool is_http(const struct probe_stream *s)
 	return s->what.type == PROBE_HTTP || s->what.type == PROBE_HTTPS;
 }
 
-// The first result stands.
-static void decide(struct probe_stream *s, const char *objection)
+// Records the probe's result, unless it already has one. An empty reason means success.
+static void set_result(struct probe_stream *s, const char *objection)
 {
 	if (!s->is_decided)
 		text_format(s->objection, sizeof s->objection, "%s", objection);
@@ -37,7 +38,7 @@ static void decide(struct probe_stream *s, const char *objection)
 
 // ---- Above TLS ----
 
-static int say(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
+static int send_plaintext(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
 {
 	if (s->tls != nullptr)
 		return probe_client_write(s->tls, bytes, n, err);
@@ -53,27 +54,28 @@ static int speak_grpc(struct probe_stream *s, struct error *err)
 	const uint8_t *bytes;
 	size_t n;
 	int code;
-	while ((code = probe_grpc_next_output(s->grpc, &bytes, &n)) == 0 && n > 0 && (code = say(s, bytes, n, err)) == 0)
+	while ((code = probe_grpc_next_output(s->grpc, &bytes, &n)) == 0 && n > 0 &&
+	       (code = send_plaintext(s, bytes, n, err)) == 0)
 		continue;
 	const char *objection = probe_grpc_failure_reason(s->grpc);
 	if (objection != nullptr)
-		decide(s, objection);
+		set_result(s, objection);
 	return code;
 }
 
-static int ask(struct probe_stream *s, struct error *err)
+static int send_request(struct probe_stream *s, struct error *err)
 {
 	char request[HTTP_REQUEST_BYTES];
 	s->has_asked = true;
 	if (s->grpc != nullptr)
 		return speak_grpc(s, err);
 	if (is_http(s))
-		return say(s, (const uint8_t *)request, http_request_write(&s->what, request), err);
-	decide(s, "");
+		return send_plaintext(s, (const uint8_t *)request, http_request_write(&s->what, request), err);
+	set_result(s, "");
 	return 0;
 }
 
-static void hear_http(struct probe_stream *s, const uint8_t *bytes, size_t n)
+static void receive_http(struct probe_stream *s, const uint8_t *bytes, size_t n)
 {
 	char text[PROBE_OBJECTION_BYTES] = "";
 	uint16_t status;
@@ -83,43 +85,43 @@ static void hear_http(struct probe_stream *s, const uint8_t *bytes, size_t n)
 			text_format(text, sizeof text, "status %u, not %u-%u", status, s->what.expect_min, s->what.expect_max);
 			http_status_append_check(bytes, n, text);
 		}
-		decide(s, text);
+		set_result(s, text);
 		break;
-	case HTTP_STATUS_NONE: decide(s, "the answer is not HTTP"); break;
+	case HTTP_STATUS_NONE: set_result(s, "the answer is not HTTP"); break;
 	case HTTP_STATUS_MORE: break;
 	}
 }
 
-static int hear(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
+static int receive_plaintext(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
 {
 	if (s->grpc == nullptr) {
-		hear_http(s, bytes, n);
+		receive_http(s, bytes, n);
 		return 0;
 	}
-	int code = probe_grpc_receive(s->grpc, bytes, n);
-	return code != 0 ? code : speak_grpc(s, err);
+	TRY(probe_grpc_receive(s->grpc, bytes, n));
+	return speak_grpc(s, err);
 }
 
 // ---- TLS ----
 
-static int hear_tls(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
+static int receive_tls(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
 {
-	int code = probe_client_receive(s->tls, bytes, n, err);
-	if (code != 0 || !probe_client_is_ready(s->tls))
-		return code;
+	TRY(probe_client_receive(s->tls, bytes, n, err));
+	if (!probe_client_is_ready(s->tls))
+		return 0;
 	if (!s->has_asked)
-		code = ask(s, err);
-	while (code == 0 && !s->is_decided) {
+		TRY(send_request(s, err));
+	while (!s->is_decided) {
 		uint8_t plain[1024];
 		size_t n_plain;
-		code = probe_client_read(s->tls, plain, sizeof plain, &n_plain, err);
-		if (code != 0 || n_plain == 0)
-			return code;
-		code = hear(s, plain, n_plain, err);
+		TRY(probe_client_read(s->tls, plain, sizeof plain, &n_plain, err));
+		if (n_plain == 0)
+			return 0;
+		TRY(receive_plaintext(s, plain, n_plain, err));
 	}
-	if (code == 0 && !is_http(s)) // a web server closes by itself, after the rest of its response
+	if (!is_http(s)) // a web server closes by itself, after the rest of its response
 		probe_client_close(s->tls);
-	return code;
+	return 0;
 }
 
 static void take_tls_output(struct probe_stream *s)
@@ -142,7 +144,7 @@ struct probe_stream *probe_stream_create(const struct probe_what *what, struct p
 	if (probe_what_is_tls(what))
 		s->tls = probe_client_create(tls, what->name, is_grpc ? "h2" : "");
 	if (is_grpc != (s->grpc != nullptr) || probe_what_is_tls(what) != (s->tls != nullptr) ||
-	    (s->tls != nullptr ? hear_tls(s, nullptr, 0, nullptr) : ask(s, nullptr)) != 0) {
+	    (s->tls != nullptr ? receive_tls(s, nullptr, 0, nullptr) : send_request(s, nullptr)) != 0) {
 		probe_stream_destroy(s);
 		return nullptr;
 	}
@@ -162,14 +164,14 @@ void probe_stream_destroy(struct probe_stream *s)
 int probe_stream_receive(struct probe_stream *s, const uint8_t *bytes, size_t n)
 {
 	struct error err;
-	int code = s->tls != nullptr ? hear_tls(s, bytes, n, &err) : hear(s, bytes, n, &err);
+	int code = s->tls != nullptr ? receive_tls(s, bytes, n, &err) : receive_plaintext(s, bytes, n, &err);
 	if (code == ERR_NO_MEMORY)
 		return code;
 	if (code != 0)
-		decide(s, code == ERR_UNAVAILABLE ? "closed without an answer" : err.text);
+		set_result(s, code == ERR_UNAVAILABLE ? "closed without an answer" : err.text);
 	s->n_received += n;
 	if (s->n_received > PROBE_STREAM_INPUT_MAX)
-		decide(s, "the server sends too much");
+		set_result(s, "the server sends too much");
 	take_tls_output(s);
 	return 0;
 }

@@ -37,7 +37,7 @@ static void read_punts(const struct agent *a, uint16_t number, struct reading *r
 static bool read_one(const struct agent *a, uint16_t number, struct reading *r)
 {
 	if (agent_config_shard_of(a->config, a->meters->items[number].key.dip) != a->shard.index)
-		return false; // the DIP has left it behind
+		return false; // the DIP has moved to another shard, and left this meter behind
 	if (r->wants_failures)
 		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]);
 	if (!meters_read(a->meters, number, a->config, &r->rows[r->n]))

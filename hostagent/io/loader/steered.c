@@ -3,12 +3,13 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "hostagent/core/flows/delivered.h"
 
 // ---- Flows ----
 
-static struct ip_addr expand(const struct addr_handles *handles, struct addr_ref ref)
+static struct ip_addr expand_ref(const struct addr_handles *handles, struct addr_ref ref)
 {
 	struct ip_addr addr;
 	addr_handles_expand(handles, ref, addr.bytes);
@@ -19,7 +20,7 @@ static bool is_of_machine(const struct node_config *node, const struct flow_tabl
 {
 	if (flow_entry_state(e) == FLOW_FREE || !flow_entry_is_balanced(e))
 		return false;
-	const struct ip_addr dip = expand(flows->handles, e->dip);
+	const struct ip_addr dip = expand_ref(flows->handles, e->dip);
 	return ip_addr_equal(&dip, &node->address.addr) || ip_addr_equal(&dip, &node->address6.addr);
 }
 
@@ -68,11 +69,12 @@ void steered_restore_flows_with(struct filter_set *s, const struct node_config *
 	}
 }
 
-// Without this, the server of such a connection could not send until its client does.
+// Restores the connections whose client is another address of this machine. Without this, the server of such a
+// connection could not send until its client does.
 static void restore_callers(const struct filter_set *s, const struct node_config *node, const struct flow_table *flows)
 {
 	struct netlink *nl = nullptr;
-	struct netlink_addr *own = nullptr;
+	SCOPED_MEMORY struct netlink_addr *own = nullptr;
 	uint32_t n = 0;
 	struct error err = {};
 	if (netlink_open(&nl, &err) != 0 || netlink_list_machine_addrs(nl, &own, &n, &err) != 0)
@@ -92,7 +94,6 @@ static void restore_callers(const struct filter_set *s, const struct node_config
 		if (bsearch(&client, own, n, sizeof *own, ip_addr_compare_items) != nullptr)
 			reply_tables_restore_caller(&s->replies, &t, flow_entry_is_ip6(e));
 	}
-	memory_free(own);
 }
 
 void steered_restore_flows(struct filter_set *s, const struct node_config *node, const struct flow_table *flows)
@@ -117,12 +118,13 @@ struct listing {
 };
 
 // Adds a prefix to the listing, or a single address if `bits` is 0.
-static void add(struct listing *l, struct addr_ref ref, uint8_t bits)
+static void add_prefix(struct listing *l, struct addr_ref ref, uint8_t bits)
 {
-	if (!addr_ref_is_none(ref))
-		l->items[l->n++] = (struct ip_prefix){ expand(l->handles, ref), bits != 0              ? bits
-			                                                            : addr_ref_is_ip6(ref) ? 128
-			                                                                                   : 32 };
+	if (addr_ref_is_none(ref))
+		return;
+	if (bits == 0)
+		bits = addr_ref_is_ip6(ref) ? 128 : 32;
+	l->items[l->n++] = (struct ip_prefix){ expand_ref(l->handles, ref), bits };
 }
 
 struct ip_prefix *steered_list_addresses(const struct agent_config *c, uint32_t *ret_n)
@@ -134,32 +136,21 @@ struct ip_prefix *steered_list_addresses(const struct agent_config *c, uint32_t 
 	for (uint32_t i = 0; i < c->n_dips; i++)
 		l.items[l.n++] = (struct ip_prefix){ c->dips[i].dip, ip_addr_is_v4(&c->dips[i].dip) ? 32 : 128 };
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++)
-		add(&l, c->local_vias.slots[i].key, 0);
+		add_prefix(&l, c->local_vias.slots[i].key, 0);
 	for (uint32_t i = 0; i <= c->local_locators.mask; i++)
-		add(&l, c->local_locators.slots[i].key, 0);
+		add_prefix(&l, c->local_locators.slots[i].key, 0);
 	for (uint32_t i = 0; c->n_moves > 0 && i <= c->move_ways.mask; i++)
 		if (c->move_ways.slots[i].is_used)
-			add(&l, c->move_ways.slots[i].addr, 0);
+			add_prefix(&l, c->move_ways.slots[i].addr, 0);
 	for (uint32_t i = 0; i <= c->wholes.mask; i++) {
 		const struct agent_whole *w = &c->wholes.slots[i];
 		if (w->is_direct && w->port != AGENT_NO_PORT && addr_ref_equal(w->key, w->vip))
-			add(&l, w->key, w->prefix_bits);
+			add_prefix(&l, w->key, w->prefix_bits);
 	}
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
-		add(&l, c->outside[is_ip6].addr, 0);
+		add_prefix(&l, c->outside[is_ip6].addr, 0);
 	*ret_n = l.n;
 	return l.items;
-}
-
-static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
-{
-	uint32_t n;
-	struct ip_prefix *prefixes = steered_list_addresses(c, &n);
-	if (prefixes == nullptr)
-		return ERR_NO_MEMORY;
-	shared_uplink_set_addresses(u, prefixes, n);
-	memory_free(prefixes);
-	return 0;
 }
 
 static bool is_direct(const struct vip_config *vip)
@@ -177,8 +168,13 @@ int steered_follow(struct shared_uplink *u, const struct store *store, const str
 		shared_uplink_follow_vip(u, store, &vip->addr);
 		has_vms |= is_direct(vip->config) || is_direct(store_lookup_vip(store, &vip->addr));
 	}
-	const int code = has_vms ? set_addresses(u, config) : 0;
-	if (code == 0)
-		shared_uplink_commit(u, store, change->is_all);
-	return code;
+	if (has_vms) {
+		uint32_t n;
+		SCOPED_MEMORY struct ip_prefix *prefixes = steered_list_addresses(config, &n);
+		if (prefixes == nullptr)
+			return ERR_NO_MEMORY;
+		shared_uplink_set_addresses(u, prefixes, n);
+	}
+	shared_uplink_commit(u, store, change->is_all);
+	return 0;
 }

@@ -28,7 +28,7 @@ size_t grpc_health_write(const char *service, uint8_t body[GRPC_HEALTH_REQUEST_B
 	return n;
 }
 
-// Of one to three digits.
+// Parses a number of one to three digits. Returns NOT_A_NUMBER for any other text.
 static uint16_t read_number(const uint8_t *digits, size_t n)
 {
 	uint16_t number = 0;
@@ -79,7 +79,8 @@ static bool read_varint(const struct grpc_health *h, size_t *at, uint64_t *ret_v
 	return false;
 }
 
-// False: the body is not one whole, uncompressed message. Fields that a later version of the protocol adds are skipped.
+// Reads the serving status. Returns false unless the body is one whole, uncompressed message. Fields that a later
+// version of the protocol adds are skipped.
 static bool read_status(const struct grpc_health *h, uint64_t *ret_status)
 {
 	*ret_status = 0;

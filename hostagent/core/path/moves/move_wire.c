@@ -31,7 +31,8 @@ size_t move_wire_write(const struct move_message *m, uint8_t *bytes)
 	return MOVE_HEAD_BYTES + (size_t)m->n_records * MOVE_RECORD_BYTES;
 }
 
-// One of IPv4 must not look like a handle or a hash (addr_ref.h).
+// Returns true if the address is set and has the DIP's family. An IPv4 address must not look like a handle or a hash
+// (addr_ref.h).
 static bool fits_dip(const struct ip_addr *addr, const struct ip_addr *dip)
 {
 	return !ip_addr_is_unspecified(addr) && ip_addr_is_same_family(addr, dip) &&

@@ -12,34 +12,34 @@
 struct move {
 	struct ip_addr dip;
 	struct addr_ref ref;
-	uint64_t number; // as the store had it last, like the next one
+	uint64_t number; // this and is_here are the last values seen in the store
 	bool is_here;
-	struct mono_time since; // when those changed
-	// Of a taker:
+	struct mono_time since; // when number or is_here changed
+	// On the host that takes the VM:
 	void *from;
 	bool is_open;
 	bool is_claim_sent;
-	bool has_denied; // a flow of this link
-	bool is_claim_repeated; // because of that
-	uint32_t n_copies; // that began anew because of that
+	bool has_denied; // a flow that came over this link was denied
+	bool is_claim_repeated; // because a flow was denied
+	uint32_t n_copies; // copies that were restarted because a flow was denied
 	uint32_t n_fetches; // on this link
 	bool is_probed; // the giver has answered one of them
 	bool has_tunnel; // one of its probes has arrived
 	struct mono_time fetch_at;
-	uint64_t claim; // that is not answered; 0: none
+	uint64_t claim; // the number of the unanswered claim; 0: none
 	struct mono_time claimed;
 	struct mono_time connect_at;
 	uint32_t n_lost; // times that a mux has not reached the DIP, since its last packet by the first host
 	bool has_unchecked; // copies, whose leases are still to be checked
 	uint32_t n_checked; // entries of the table
 	uint64_t told_number; // in the managers' last update
-	uint64_t leases_number; // what that was when they last sent all leases
+	uint64_t leases_number; // told_number when the managers last sent all leases
 	struct mono_time check_at;
-	// Of a giver:
+	// On the host that gives the VM away:
 	void *to;
 	struct flow_copy copy;
 	struct mono_time pass_at;
-	// Of both:
+	// On both hosts:
 	uint32_t n_forwarded;
 	struct mono_time quiet_since;
 	// Towards the managers:
@@ -57,7 +57,7 @@ static const struct dip_info *info_of(const struct moves *m, const struct move *
 	return store_lookup_dip(m->store, &v->dip);
 }
 
-static struct move *find(const struct moves *m, const struct ip_addr *dip)
+static struct move *find_move(const struct moves *m, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < m->n; i++)
 		if (ip_addr_equal(&m->list[i].dip, dip))
@@ -65,7 +65,8 @@ static struct move *find(const struct moves *m, const struct ip_addr *dip)
 	return nullptr;
 }
 
-// The second of the two hosts between which the VM moves; "": this one is neither, or there is none, or it is revoked.
+// Returns the other of the two hosts between which the VM moves. Returns "" if this host is neither of them, if there
+// is no other host, or if that host is revoked.
 static const char *peer_of(const struct moves *m, const struct dip_info *info)
 {
 	const char *peer = is_me(m, info->move.other_host) ? info->host : "";
@@ -85,7 +86,8 @@ static bool do_routes_follow(const struct moves *m, const char *name, const stru
 	return host != nullptr && settings_route_follows(&m->store->settings, host, &info->dip);
 }
 
-// The address of a host that the DIP's packets are forwarded to; NULL: it has none of that family.
+// Returns the address to which the DIP's packets are forwarded at the named host, or nullptr if that host has no
+// address of the needed family.
 static const struct ip_addr *tunnel_end(const struct moves *m, const struct dip_info *info, const char *name)
 {
 	const struct node_info *host = store_lookup_host(m->store, name);
@@ -131,7 +133,7 @@ static void send_message(const struct moves *m, void *link, const struct move_me
 	m->io.send(link, bytes, move_wire_write(message, bytes), m->io.user);
 }
 
-static void say(const struct moves *m, void *link, const struct move *v, enum move_kind kind, uint64_t number)
+static void send_signal(const struct moves *m, void *link, const struct move *v, enum move_kind kind, uint64_t number)
 {
 	send_message(m, link, &(struct move_message){ .kind = kind, .dip = v->dip, .number = number });
 }
@@ -175,7 +177,7 @@ static void begin_claim(struct move *v, uint64_t number, struct mono_time now)
 	v->is_claim_sent = v->is_claim_repeated = false;
 }
 
-static void look(struct moves *m, struct move *v, struct mono_time now)
+static void follow_store(struct moves *m, struct move *v, struct mono_time now)
 {
 	const struct dip_info *info = info_of(m, v);
 	const uint64_t number = info->move.number;
@@ -199,17 +201,18 @@ static void look(struct moves *m, struct move *v, struct mono_time now)
 		m->io.on_arrived(info, m->io.user);
 }
 
-static void place(struct moves *m, struct move *v, const char *host, uint64_t number, enum move_wait wait,
-                  struct mono_time now)
+static void switch_dip(struct moves *m, struct move *v, const char *host, uint64_t number, enum move_wait wait,
+                       struct mono_time now)
 {
 	struct dip_info dip = *info_of(m, v);
 	dip_info_switch(&dip, host, number);
 	dip.move.wait = (uint8_t)wait;
 	if (m->io.place(&dip, m->io.user))
-		look(m, v, now);
+		follow_store(m, v, now);
 }
 
-// `own`: as this agent has it; may be NULL.
+// Returns the wait that applies to the DIP after the update `next`. `own` is this agent's present record of the DIP, or
+// null.
 static enum move_wait wait_after(const struct moves *m, const struct dip_info *own, const struct dip_info *next)
 {
 	if (!is_me(m, next->host) || next->move.other_host[0] == '\0' || !has_switched(next->move.number))
@@ -224,7 +227,7 @@ void moves_merge(struct moves *m, struct change_list *changes)
 		struct change *c = &changes->items[i];
 		if (c->key.kind != OBJECT_DIP || c->is_delete)
 			continue;
-		struct move *v = find(m, &c->key.addr);
+		struct move *v = find_move(m, &c->key.addr);
 		const struct dip_info *own = store_lookup_dip(m->store, &c->key.addr);
 		if (v != nullptr && own != nullptr) {
 			v->committed = v->told_number = c->dip.move.number;
@@ -254,7 +257,7 @@ int moves_on_store(struct moves *m, struct mono_time now)
 		const struct dip_info *info = store_dip(m->store, i);
 		if (!has_part(m, info))
 			continue;
-		struct move *v = find(m, &info->dip);
+		struct move *v = find_move(m, &info->dip);
 		if (v == nullptr) {
 			struct move *list = memory_grow(m->list, m->n, &m->capacity, sizeof *list);
 			if (list == nullptr)
@@ -268,7 +271,7 @@ int moves_on_store(struct moves *m, struct mono_time now)
 				                .quiet_since = now,
 				                .ref = addr_handles_give(m->handles, info->dip.bytes) };
 		}
-		look(m, v, now);
+		follow_store(m, v, now);
 	}
 	return 0;
 }
@@ -329,22 +332,23 @@ static bool answer_fetch(struct moves *m, struct move *v, void *link, const char
 		return false;
 	if (end != nullptr && m->probe_tunnel != nullptr)
 		m->probe_tunnel(info_of(m, v), end, m->io.user);
-	say(m, link, v, MOVE_FLOWS, v->number);
+	send_signal(m, link, v, MOVE_FLOWS, v->number);
 	return true;
 }
 
-// Once the DIP is placed, nothing changes its flows here any more.
-static bool yield(struct moves *m, struct move *v, const char *peer, uint64_t number, struct mono_time now)
+// Switches the DIP to the peer, and sends the remaining flows. After the switch, nothing changes the DIP's flows on
+// this host.
+static bool yield_dip(struct moves *m, struct move *v, const char *peer, uint64_t number, struct mono_time now)
 {
 	if (number > v->number && info_of(m, v)->move.other_interface[0] != '\0')
-		place(m, v, peer, number, MOVE_WAIT_NONE, now);
+		switch_dip(m, v, peer, number, MOVE_WAIT_NONE, now);
 	if (number != v->number || v->is_here)
 		return false;
 	enum pass pass = PASS_GOES_ON;
 	for (v->copy.at = 0; pass == PASS_GOES_ON;)
 		pass = give_portion(m, v);
 	if (pass == PASS_COMPLETE)
-		say(m, v->to, v, MOVE_YIELDED, number);
+		send_signal(m, v->to, v, MOVE_YIELDED, number);
 	return pass == PASS_COMPLETE;
 }
 
@@ -435,12 +439,12 @@ static enum move_obstacle blocker_of(const struct moves *m, const struct move *v
 
 enum move_obstacle moves_find_blocker(const struct moves *m, const struct ip_addr *dip)
 {
-	const struct move *v = find(m, dip);
+	const struct move *v = find_move(m, dip);
 	return v != nullptr ? blocker_of(m, v) : MOVE_BLOCKER_NONE;
 }
 
 // The first FETCH on a link starts the copy. It is repeated until the giver has answered and its probe has arrived.
-static void fetch(struct moves *m, struct move *v, struct mono_time now)
+static void send_fetch(struct moves *m, struct move *v, struct mono_time now)
 {
 	struct traffic_seen t = { .dip = v->ref };
 	if ((v->n_fetches > 0 && mono_is_before(now, v->fetch_at)) || blocker_of(m, v) == MOVE_BLOCKER_NONE ||
@@ -452,7 +456,7 @@ static void fetch(struct moves *m, struct move *v, struct mono_time now)
 	if (v->has_tunnel)
 		return;
 	v->n_fetches++;
-	say(m, v->from, v, MOVE_FETCH, v->number);
+	send_signal(m, v->from, v, MOVE_FETCH, v->number);
 }
 
 // The giver may have heard of a VIP or an endpoint before this agent has. On a new link it sends all flows again.
@@ -477,7 +481,7 @@ static void poll_claim(struct moves *m, struct move *v, struct mono_time now)
 		wait = MOVE_WAIT_NONE;
 	m->counters.moves_unanswered += !v->is_here;
 	if (!v->is_here || wait < info->move.wait)
-		place(m, v, m->host, v->claim, wait, now);
+		switch_dip(m, v, m->host, v->claim, wait, now);
 	if (wait == MOVE_WAIT_NONE)
 		stop_taking(m, v);
 }
@@ -499,9 +503,9 @@ static uint64_t poll_taker(struct moves *m, struct move *v, struct mono_time now
 		copy_anew(m, v, now);
 	}
 	if (v->is_open && v->claim == 0)
-		fetch(m, v, now);
+		send_fetch(m, v, now);
 	if (v->is_open && v->claim != 0 && !v->is_claim_sent) {
-		say(m, v->from, v, MOVE_CLAIM, v->claim);
+		send_signal(m, v->from, v, MOVE_CLAIM, v->claim);
 		v->is_claim_sent = true;
 	}
 	return v->claim != 0 && waited_us < MOVE_TIMEOUT_US ? MOVE_TIMEOUT_US - waited_us : MOVE_PASS_US;
@@ -515,7 +519,8 @@ bool moves_await_leases(const struct moves *m)
 	return false;
 }
 
-// The managers send all leases of a DIP after each change of it. Those that follow its switch include all that the giver can have used.
+// The managers send all leases of a DIP after each change of the DIP. The leases that follow its switch include every
+// lease that the giver can have used.
 void moves_on_leases(struct moves *m, struct mono_time now)
 {
 	for (struct move *v = m->list; v != nullptr && v < m->list + m->n; v++) {
@@ -569,16 +574,18 @@ void moves_on_close(struct moves *m, void *link)
 	}
 }
 
-// False: the link is of no use.
-static bool hear(struct moves *m, void *link, const char *peer, struct move_message *message, struct mono_time now)
+// Handles a message from the peer. Returns false if the link should be closed.
+static bool handle_message(struct moves *m, void *link, const char *peer, struct move_message *message,
+                           struct mono_time now)
 {
-	struct move *v = find(m, &message->dip);
+	struct move *v = find_move(m, &message->dip);
 	if (v == nullptr || peer[0] == '\0' || strcmp(peer, peer_of(m, info_of(m, v))) != 0 ||
 	    !move_is_same_preparation(message->number, v->number))
 		return false;
 	switch (message->kind) {
 	case MOVE_FETCH: return link != v->from && answer_fetch(m, v, link, peer, now);
-	case MOVE_CLAIM: return link != v->from && begin_giving(m, v, link, now) && yield(m, v, peer, message->number, now);
+	case MOVE_CLAIM:
+		return link != v->from && begin_giving(m, v, link, now) && yield_dip(m, v, peer, message->number, now);
 	case MOVE_FLOWS: return link == v->from && take_flows(m, v, message);
 	case MOVE_YIELDED: break;
 	}
@@ -588,7 +595,7 @@ static bool hear(struct moves *m, void *link, const char *peer, struct move_mess
 	v->is_claim_repeated = true;
 	if (repeats)
 		copy_anew(m, v, now);
-	place(m, v, m->host, v->claim, repeats ? MOVE_WAIT_EARLY : MOVE_WAIT_NONE, now);
+	switch_dip(m, v, m->host, v->claim, repeats ? MOVE_WAIT_EARLY : MOVE_WAIT_NONE, now);
 	if (!repeats)
 		stop_taking(m, v);
 	return true;
@@ -597,7 +604,7 @@ static bool hear(struct moves *m, void *link, const char *peer, struct move_mess
 void moves_on_bytes(struct moves *m, void *link, const char *peer, const uint8_t *bytes, size_t n, struct mono_time now)
 {
 	struct move_message message;
-	if (move_wire_read(bytes, n, &message) == 0 && hear(m, link, peer, &message, now))
+	if (move_wire_read(bytes, n, &message) == 0 && handle_message(m, link, peer, &message, now))
 		return;
 	m->counters.move_messages_refused++;
 	moves_on_close(m, link);
@@ -630,13 +637,13 @@ static enum move_step step_of_forwarder(struct moves *m, struct move *v, const s
 
 bool moves_is_unreached(const struct moves *m, const struct ip_addr *dip)
 {
-	const struct move *v = find(m, dip);
+	const struct move *v = find_move(m, dip);
 	const struct dip_info *info = v != nullptr ? info_of(m, v) : nullptr;
 	return info != nullptr && v->n_lost >= MOVE_LOST_MAX && info->move.first_host[0] != '\0';
 }
 
-// Counts lost probes, too.
-// An operator has changed the DIP's route if a mux's probe has come directly, and no packet by the first host for MOVE_QUIET_US.
+// Returns true if an operator has changed the DIP's route: a mux's probe has come directly, and no packet has come by
+// way of the first host for MOVE_QUIET_US. Also counts lost probes.
 static bool is_rerouted(struct moves *m, struct move *v, const struct dip_info *info, struct mono_time now)
 {
 	struct traffic_seen t = { .dip = v->ref };
@@ -671,7 +678,7 @@ static uint64_t poll_managers(struct moves *m, struct move *v, struct mono_time 
 
 void moves_on_answer(struct moves *m, const struct dip_info *step)
 {
-	struct move *v = find(m, &step->dip);
+	struct move *v = find_move(m, &step->dip);
 	if (v != nullptr && step->move.step == MOVE_SWITCH && step->move.number == v->number)
 		v->committed = v->number;
 }

@@ -35,7 +35,7 @@ void fastpath_destroy(struct fastpath *f)
 
 // ---- VIPs that are counted ----
 
-// Open addressing, nothing is ever removed.
+// The table uses open addressing, and no entry is ever removed.
 uint32_t fastpath_vip_place(struct fastpath *f, struct addr_ref vip)
 {
 	for (uint32_t i = 0; i < FASTPATH_VIPS; i++) {
