@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
@@ -25,6 +26,11 @@ struct listing {
 	struct addr_list vips;
 	struct vip_facts facts;
 };
+
+static void listing_fini(struct listing *l)
+{
+	addr_list_fini(&l->vips);
+}
 
 // ---- items ----
 
@@ -72,7 +78,7 @@ void vip_list_put_health(json_t *item, const struct vip_facts *facts, const stru
 	json_object_set_new(item, "health", health);
 }
 
-// "tcp/80,udp/53", cut with "..." where it would be long.
+// Formats the endpoints like "tcp/80,udp/53", and cuts a long list with "...".
 static void format_endpoints(const struct vip_config *vip, char *buf, size_t size)
 {
 	char ports[ENDPOINT_PORTS_BYTES];
@@ -100,12 +106,12 @@ static json_t *make_brief(const struct vip_config *vip)
 	                 (int)vip->n_snat_dips);
 }
 
-// False: out of memory.
+// Returns false if out of memory.
 static bool append_item(const struct listing *l, const struct vip_config *vip, const struct unused_vips *unused,
                         json_t **items)
 {
 	const bool is_brief = json_get_flag(l->args, "brief");
-	json_t *item = is_brief ? make_brief(vip) : vip_find_document(l->call, vip);
+	json_auto_t *item = is_brief ? make_brief(vip) : vip_find_document(l->call, vip);
 	if (!is_brief)
 		json_object_set_new(item, "status", json_object());
 	json_t *status = is_brief ? item : json_object_get(item, "status");
@@ -116,33 +122,27 @@ static bool append_item(const struct listing *l, const struct vip_config *vip, c
 	const bool is_wanted = !l->wants_trouble || strcmp(json_get_text(status, "state"), "healthy") != 0;
 	if (!is_brief)
 		json_object_del(status, "state");
-	if (is_wanted)
-		return api_list_append(l->call->printer, items, item);
-	json_decref(item);
-	return true;
+	if (!is_wanted)
+		return true;
+	return api_list_append(l->call->printer, items, TAKE(item));
 }
 
 static json_t *make_page(const struct listing *l)
 {
 	const struct store *state = &l->call->state;
-	struct unused_vips unused = {};
+	SCOPED(unused_vips_fini) struct unused_vips unused = {};
 	if (json_get_flag(l->args, "arrivals"))
 		unused = unused_vips_fetch(l->call->client, state, l->facts.troubled);
-	json_t *items = json_array();
-	bool is_whole = true;
-	for (uint32_t i = 0; is_whole && i < l->vips.n; i++)
-		is_whole = append_item(l, store_lookup_vip(state, &l->vips.items[i]), &unused, &items);
-	unused_vips_fini(&unused);
-	if (!is_whole) {
-		json_decref(items);
-		return nullptr;
-	}
-	return page_make(items, ip_addr_is_unspecified(&l->next) ? "" : IP_ADDR_TEXT(&l->next));
+	json_auto_t *items = json_array();
+	for (uint32_t i = 0; i < l->vips.n; i++)
+		if (!append_item(l, store_lookup_vip(state, &l->vips.items[i]), &unused, &items))
+			return nullptr;
+	return page_make(TAKE(items), ip_addr_is_unspecified(&l->next) ? "" : IP_ADDR_TEXT(&l->next));
 }
 
 // ---- the VIPs of a page ----
 
-// The index that is likely to be the narrowest.
+// Returns a query by the index that is likely to be the narrowest.
 static struct query choose_index(const struct listing *l, const struct query_filter *f)
 {
 	if (json_given(l->args, "dip") != nullptr)
@@ -170,9 +170,9 @@ static int read_filters(struct listing *l)
 	struct error why = {};
 	struct query_filter f = { .is_impaired = l->wants_trouble };
 	const char *selector = json_get_text(l->args, "selector");
-	if (read_name(l, "tenant", f.tenant) != 0 || read_name(l, "owner", f.owner) != 0 ||
-	    read_name(l, "pool", f.pool) != 0)
-		return ERR_INVALID;
+	TRY(read_name(l, "tenant", f.tenant));
+	TRY(read_name(l, "owner", f.owner));
+	TRY(read_name(l, "pool", f.pool));
 	query_filter_set_text(f.text, sizeof f.text, json_get_text(l->args, "q"));
 	l->query = choose_index(l, &f);
 	l->query.filter = f;
@@ -184,7 +184,7 @@ static int read_filters(struct listing *l)
 	if (query_matcher_init(&l->matcher, &l->query.filter, &why) != 0 ||
 	    (json_given(l->args, "selector") != nullptr && selector_parse(selector, &l->matcher.selector, &why) != 0))
 		return api_refuse(l->call, "selector: %s", why.text);
-	// Of a long selector the leader gets the first terms. They end before a set, since its commas end no term.
+	// The leader gets only the first terms of a long selector. They stop before a set, whose commas end no term.
 	char *labels = l->query.filter.labels;
 	text_format(labels, QUERY_SELECTOR_BYTES, "%.*s", (int)strcspn(selector, "("), selector);
 	if (strlen(labels) < strlen(selector)) {
@@ -226,21 +226,20 @@ static int fetch_findings(struct listing *l)
 		range = (struct addr_range){ store_vip(&call->state, 0)->vip, store_vip(&call->state, n - 1)->vip };
 	else if (ip_addr_is_unspecified(&l->next))
 		memset(&range.last, 0xff, sizeof range.last);
-	const int code = traffic_fetch_findings_in(call->client, &range, &call->failing, &call->err);
-	if (code == 0 && call->failing.has_more)
+	TRY(traffic_fetch_findings_in(call->client, &range, &call->failing, &call->err));
+	if (call->failing.has_more)
 		end_before(l, &call->failing.items[call->failing.n - 1].key.vip);
-	return code;
+	return 0;
 }
 
-// Clients can fail at a VIP against which the state says nothing.
+// Fetches the VIPs that may fail for their clients although the stored state shows no fault.
 static int fetch_suspects(struct listing *l)
 {
 	struct api_call *call = l->call;
-	struct addr_list vips = {};
+	SCOPED(addr_list_fini) struct addr_list vips = {};
 	bool has_more;
-	int code = vip_verdict_list_suspects(&l->facts, &vips, &has_more);
-	if (code != 0)
-		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (vip_verdict_list_suspects(&l->facts, &vips, &has_more) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < vips.n; i++)
 		if (is_on_page(l, &vips.items[i]))
@@ -251,11 +250,10 @@ static int fetch_suspects(struct listing *l)
 	query.n_addrs = vips.n;
 	query.addrs = vips.items;
 	query.filter.is_impaired = false;
-	if (code == 0 && vips.n > 0)
-		code = api_query_more(call, query);
+	if (vips.n > 0)
+		TRY(api_query_more(call, query));
 	end_with_query(l);
-	addr_list_fini(&vips);
-	return code;
+	return 0;
 }
 
 static int choose_vips(struct listing *l)
@@ -287,19 +285,17 @@ static int fetch_health(struct listing *l)
 	return client_query(call->client, query, &call->troubled, &call->err);
 }
 
-// Asks the muxes. If they cannot name all VIPs that are in trouble, the query must pass over all VIPs. The lack of
-// any mux is no trouble of a single VIP.
+// Asks the muxes. If they cannot name all VIPs that are in trouble, the query must scan all VIPs. A site that has no
+// mux at all does not count as a fault of any single VIP.
 static int fetch_muxes(struct listing *l)
 {
 	struct api_call *call = l->call;
-	struct addr_list vips = {};
+	SCOPED(addr_list_fini) struct addr_list vips = {};
 	bool has_more = false;
 	if (vip_arrivals_ask_all(call->client, &call->nodes, &call->err) != 0)
 		return vip_arrivals_forgive(&call->err) ? 0 : call->err.code;
 	l->facts.nodes = &call->nodes;
-	const int code = l->wants_trouble ? vip_verdict_list_suspects(&l->facts, &vips, &has_more) : 0;
-	addr_list_fini(&vips);
-	if (l->wants_trouble && (code != 0 || has_more)) {
+	if (l->wants_trouble && (vip_verdict_list_suspects(&l->facts, &vips, &has_more) != 0 || has_more)) {
 		l->query.filter.is_impaired = false;
 		l->query.by = l->query.by == QUERY_TROUBLE ? query_all(OBJECT_VIP, 0).by : l->query.by;
 	}
@@ -309,18 +305,22 @@ static int fetch_muxes(struct listing *l)
 int vip_list_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char next[NAME_BYTES];
+	SCOPED(listing_fini)
 	struct listing l = { .call = call,
 		                 .args = args,
 		                 .dip = json_get_addr(args, "dip"),
 		                 .wants_trouble = json_get_flag(args, "trouble"),
 		                 .facts = { &call->state, &call->failing, nullptr, nullptr } };
-	if (read_filters(&l) != 0 || fetch_muxes(&l) != 0 || page_query(call, args, l.query, next) != 0)
-		return call->err.code;
+	TRY(read_filters(&l));
+	TRY(fetch_muxes(&l));
+	TRY(page_query(call, args, l.query, next));
 	end_with_query(&l);
 	l.facts.live = client_live_view(call->client);
-	if (fetch_findings(&l) == 0 && (!l.query.filter.is_impaired || fetch_suspects(&l) == 0) && choose_vips(&l) == 0 &&
-	    fetch_health(&l) == 0)
-		*ret_result = make_page(&l);
-	addr_list_fini(&l.vips);
+	TRY(fetch_findings(&l));
+	if (l.query.filter.is_impaired)
+		TRY(fetch_suspects(&l));
+	TRY(choose_vips(&l));
+	TRY(fetch_health(&l));
+	*ret_result = make_page(&l);
 	return call->err.code;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
@@ -22,7 +23,7 @@ const struct vip_config *vip_move_choose_family(struct api_call *call)
 	return a->stays_at_holder ? a : b;
 }
 
-// NULL: see call->err.
+// Returns the VIP to move, or NULL with the reason in call->err.
 static const struct vip_config *find_service(struct api_call *call, const char *text)
 {
 	struct found_vip found;
@@ -89,8 +90,7 @@ static int plan_move(struct api_call *call, const struct vip_config *vip, const 
 	struct error *err = &call->err;
 	if (!vip->stays_at_holder)
 		return error_set(err, ERR_CONFLICT, "vip: all its servers are active; only a VIP with `serve: holder` moves");
-	if (vip_arrivals_ask(call->client, &vip->vip, &call->nodes, err) != 0)
-		return err->code;
+	TRY(vip_arrivals_ask(call->client, &vip->vip, &call->nodes, err));
 	const char *limit = role_view_explain(&call->nodes, &call->state, vip);
 	if (limit != nullptr)
 		return error_set(err, ERR_CONFLICT, "vip: cannot be moved: %s", limit);
@@ -111,13 +111,11 @@ static int carry_out_move(struct api_call *call, const struct vip_move *move)
 {
 	const struct message request = { .type = MESSAGE_VIP_MOVE_REQUEST, .vip_move = *move };
 	struct message reply;
-	if (client_request(call->client, &request, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(client_request(call->client, &request, MESSAGE_COMMAND_REPLY, &reply, &call->err));
 	message_fini(&reply);
 	for (const uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + WAIT_MS; clock_ms(CLOCK_MONOTONIC) < end_ms;) {
 		clock_sleep(POLL_MS);
-		if (vip_arrivals_ask(call->client, &move->vip, &call->nodes, &call->err) != 0)
-			return call->err.code;
+		TRY(vip_arrivals_ask(call->client, &move->vip, &call->nodes, &call->err));
 		const struct candidates c = list_candidates(&call->nodes, &move->vip, move->to);
 		if (c.n_active == 1 && c.active.role == c.target.role)
 			return 0;
@@ -133,8 +131,10 @@ int vip_move_run(struct api_call *call, json_t *args, json_t **ret_result)
 	if (to != nullptr && !text_is_name(to))
 		return api_refuse(call, "to: must be the name of a server");
 	const struct vip_config *vip = find_service(call, json_get_text(args, "vip"));
-	if (vip == nullptr || plan_move(call, vip, to, &move) != 0 || carry_out_move(call, &move) != 0)
+	if (vip == nullptr)
 		return call->err.code;
+	TRY(plan_move(call, vip, to, &move));
+	TRY(carry_out_move(call, &move));
 	*ret_result = json_pack("{s:s, s:o, s:s, s:s}", "result", strcmp(move.from, move.to) != 0 ? "moved" : "unchanged",
 	                        "vip", json_from_addr(&move.vip), "from", move.from, "to", move.to);
 	return 0;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/limits.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/facts/gap_view.h"
@@ -124,7 +125,7 @@ static int choose_rows(struct report *r)
 	return 0;
 }
 
-// ---- what the state says ----
+// ---- facts from the stored state ----
 
 static json_t *make_member(const struct store *state, const struct ip_addr *dip)
 {
@@ -183,7 +184,8 @@ static void put_lists(const struct report *r, json_t *status)
 	}
 }
 
-// The verdicts so far say what a leader would do. Without one, only the muxes know what happens to new connections.
+// The verdicts from the stored state describe the decisions of a leader. Without a leader, only the muxes know the fate
+// of new connections.
 static void put_live_verdicts(const struct report *r, const struct live_view *live, json_t *status)
 {
 	for (uint32_t i = 0; i < r->vip->n_endpoints; i++) {
@@ -226,7 +228,7 @@ static json_t *make_status(const struct report *r, uint64_t version)
 // The document has a "status" only if there is anything to report.
 static void annotate_document(const struct report *r, const json_t *status)
 {
-	json_t *notes = vip_status_make(r->state, r->vip);
+	json_auto_t *notes = vip_status_make(r->state, r->vip);
 	notes = notes != nullptr ? notes : json_object();
 	json_object_update_new(notes,
 	                       json_pack("{s:o*, s:O*, s:O*}", "vm",
@@ -248,14 +250,14 @@ static void annotate_document(const struct report *r, const json_t *status)
 	}
 	if (json_object_size(notes) > 0)
 		json_object_set(json_object_get(status, "document"), "status", notes);
-	json_decref(notes);
 }
 
-// ---- what the nodes say ----
+// ---- facts from the nodes ----
 
 static int put_traffic(const struct report *r, json_t *status)
 {
-	struct traffic_choice choice = { .n_keys = r->n_rows, .keys = memory_array(r->n_rows, sizeof *choice.keys) };
+	SCOPED_MEMORY struct traffic_key *keys = memory_array(r->n_rows, sizeof *keys);
+	struct traffic_choice choice = { .n_keys = r->n_rows, .keys = keys };
 	if (choice.keys == nullptr)
 		return error_set(&r->call->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < r->n_rows; i++)
@@ -263,20 +265,17 @@ static int put_traffic(const struct report *r, json_t *status)
 	qsort(choice.keys, choice.n_keys, sizeof *choice.keys, traffic_key_compare);
 	if (r->text[0] == '\0')
 		choice.n_others = r->max_rows == LIMIT_DIPS_PER_VIP ? UINT32_MAX : r->max_rows - r->n_rows;
-	const int code = vip_traffic_put(r->call, r->vip, choice, status);
-	memory_free(choice.keys);
-	return code;
+	return vip_traffic_put(r->call, r->vip, choice, status);
 }
 
 static void put_arrivals(const struct report *r, json_t *status)
 {
-	struct unused_vips unused = {};
+	SCOPED(unused_vips_fini) struct unused_vips unused = {};
 	unused_vips_add(&unused, &r->call->nodes, r->state);
 	const bool is_unused = unused_vips_has(&unused, &r->vip->vip);
 	json_object_set_new(json_object_get(status, "traffic"), "no_packets", json_boolean(is_unused));
 	if (is_unused)
 		json_object_set_new(status, "advice", unused_vips_make_advice(&unused));
-	unused_vips_fini(&unused);
 }
 
 // The VM's host knows whether it uses ARP or ND for a direct VIP. The report is complete without its answer.
@@ -287,7 +286,7 @@ static void put_direct_holder(const struct report *r, json_t *status)
 	if (dip == nullptr)
 		return;
 	struct nodes_request which = { .role = ROLE_AGENT, .vip_page = 1, .arrivals_of = *vip };
-	struct node_list hosts = {};
+	SCOPED(node_list_fini) struct node_list hosts = {};
 	memcpy(which.name, dip->host, sizeof which.name);
 	if (client_list_nodes(r->call->client, &which, &hosts, &(struct error){}) != 0)
 		return;
@@ -298,7 +297,6 @@ static void put_direct_holder(const struct report *r, json_t *status)
 		json_object_set_new(status, "segment",
 		                    json_pack("{s:o, s:o}", "held_by", segment_view_holders(&hosts), "text", sentence));
 	}
-	node_list_fini(&hosts);
 }
 
 static void put_route(const struct report *r, json_t *status)
@@ -387,8 +385,8 @@ static int report_vip(struct api_call *call, const json_t *args, struct found_vi
 	if (json_given(args, "max_dips") != nullptr)
 		r.max_rows = (uint32_t)json_get_number(args, "max_dips");
 	query_filter_set_text(r.text, sizeof r.text, json_get_text(args, "q"));
-	if (r.state->has_cluster && ask_muxes(&r) != 0)
-		return call->err.code;
+	if (r.state->has_cluster)
+		TRY(ask_muxes(&r));
 	if (choose_rows(&r) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	*ret_result = make_status(&r, vip.version);
@@ -401,17 +399,14 @@ static int report_vip(struct api_call *call, const json_t *args, struct found_vi
 static int report_version(struct api_call *call, const json_t *args, uint64_t version, json_t **ret_result)
 {
 	struct ip_addr addr;
-	struct vip_version_list list = {};
-	if (vip_find_addr(call, json_get_text(args, "vip"), &addr) != 0 ||
-	    client_get_versions(call->client, &addr, version, &list, &call->err) != 0)
-		return call->err.code;
+	SCOPED(vip_version_list_fini) struct vip_version_list list = {};
+	TRY(vip_find_addr(call, json_get_text(args, "vip"), &addr));
+	TRY(client_get_versions(call->client, &addr, version, &list, &call->err));
 	store_fini(&call->state);
-	const int code = list.n > 0 && list.items[0].config != nullptr
-	                     ? report_vip(call, args, (struct found_vip){ list.items[0].config, version }, ret_result)
-	                     : error_set(&call->err, ERR_NOT_FOUND, "vip: %s was deleted at version %" PRIu64,
-	                                 IP_ADDR_TEXT(&addr), version);
-	vip_version_list_fini(&list);
-	return code;
+	if (list.n == 0 || list.items[0].config == nullptr)
+		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s was deleted at version %" PRIu64, IP_ADDR_TEXT(&addr),
+		                 version);
+	return report_vip(call, args, (struct found_vip){ list.items[0].config, version }, ret_result);
 }
 
 int vip_report_run(struct api_call *call, json_t *args, json_t **ret_result)
@@ -419,8 +414,7 @@ int vip_report_run(struct api_call *call, json_t *args, json_t **ret_result)
 	struct found_vip found;
 	if (json_given(args, "version") != nullptr)
 		return report_version(call, args, json_get_number(args, "version"), ret_result);
-	if (vip_find(call, json_get_text(args, "vip"), WITH_HISTORY | WITH_DIPS, &found) != 0 ||
-	    traffic_fetch_findings(call->client, &found.config->vip, &call->failing, &call->err) != 0)
-		return call->err.code;
+	TRY(vip_find(call, json_get_text(args, "vip"), WITH_HISTORY | WITH_DIPS, &found));
+	TRY(traffic_fetch_findings(call->client, &found.config->vip, &call->failing, &call->err));
 	return report_vip(call, args, found, ret_result);
 }

@@ -1,25 +1,24 @@
+#include "common/base/scope.h"
 #include "common/model/limits.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/vips/vip_list.h"
 #include "manager/clients/api/vips/vip_move.h"
 #include "manager/clients/api/vips/vip_report.h"
 
-static int show(struct api_call *call, json_t *args, json_t **ret_result)
+static int show_vip(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct found_vip found;
-	if (vip_find(call, json_get_text(args, "vip"), 0, &found) != 0)
-		return call->err.code;
+	TRY(vip_find(call, json_get_text(args, "vip"), 0, &found));
 	call->has_etag = found.version != 0;
 	call->etag = found.version;
 	*ret_result = vip_find_document(call, found.config);
 	return call->err.code;
 }
 
-static int resolve(struct api_call *call, json_t *args, json_t **ret_result)
+static int resolve_vip_name(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct ip_addr addr;
-	if (vip_find_addr(call, json_get_text(args, "vip"), &addr) != 0)
-		return call->err.code;
+	TRY(vip_find_addr(call, json_get_text(args, "vip"), &addr));
 	*ret_result = json_pack("{s:o}", "vip", json_from_addr(&addr));
 	return 0;
 }
@@ -58,7 +57,7 @@ static const struct operation operations[] = {
 	  .has_etag = true,
 	  .etag_covers_result = true,
 	  .is_shared = true,
-	  .run = show },
+	  .run = show_vip },
 	{ .name = "vip.status",
 	  .method = "GET",
 	  .path = "/v1/vips/{vip}/status",
@@ -85,7 +84,7 @@ static const struct operation operations[] = {
 	  .text = "The name of a deleted VIP works while its pool remembers it. An address is returned without a look-up.",
 	  .arguments = ARGUMENTS(ARG_VIP),
 	  .result = "{vip: address}",
-	  .run = resolve },
+	  .run = resolve_vip_name },
 	{ .name = "vip.move",
 	  .method = "POST",
 	  .path = "/v1/vips/{vip}/serve/move",

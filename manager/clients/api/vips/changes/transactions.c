@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/vips/changes/apply.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/plan/body.h"
@@ -39,13 +40,12 @@ static int find_id(struct api_call *call, enum list kind, const char *text, stru
 		return vip_find_addr(call, text, ret_id);
 	if (kind == GROUPS)
 		return group_json_parse_name(text, ret_id, &call->err);
-	const int code = network_json_parse_full_name(text, &network, &call->err);
-	if (code == 0)
-		*ret_id = network_id(network.tenant, network.name);
-	return code;
+	TRY(network_json_parse_full_name(text, &network, &call->err));
+	*ret_id = network_id(network.tenant, network.name);
+	return 0;
 }
 
-// A failure begins with `path`.
+// Finds the ID of the object that `text` names. If the name is at fault, the error message begins with `path`.
 static int find_object(struct api_call *call, enum list kind, const char *text, const char *path,
                        struct ip_addr *ret_id)
 {
@@ -92,13 +92,13 @@ static int expect_free_name(struct transaction *t, const char *text)
 	struct api_call *call = t->call;
 	struct vip_reference reference;
 	call->err = (struct error){};
-	if (vip_reference_parse(text, &reference, &call->err) != 0)
-		return call->err.code;
+	TRY(vip_reference_parse(text, &reference, &call->err));
 	const struct ip_addr id = vip_name_id(reference.tenant, reference.name);
 	if (t->request.free_version == 0)
 		t->request.free_version = call->state.version;
-	return addr_list_append(&t->request.free_names, &id) == 0 ? 0
-	                                                          : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (addr_list_append(&t->request.free_names, &id) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	return 0;
 }
 
 static int read_expect(struct transaction *t, enum list kind, json_t *versions, const char *name)
@@ -136,8 +136,7 @@ static int read_expects(struct transaction *t)
 	json_reader_u64_or(&r, "settings", 1, INT64_MAX, &settings.version);
 	const size_t n = json_object_size(versions[VIPS]) + json_object_size(versions[GROUPS]) +
 	                 json_object_size(versions[NETWORKS]) + (settings.version != 0);
-	if (json_reader_finish(&r) != 0)
-		return r.err->code;
+	TRY(json_reader_finish(&r));
 	if (n > TRANSACTION_VERSIONS_MAX)
 		return error_set(r.err, ERR_INVALID, "if_versions: must name at most %d objects, got %zu",
 		                 TRANSACTION_VERSIONS_MAX, n);
@@ -148,8 +147,7 @@ static int read_expects(struct transaction *t)
 		expects->items[expects->n++] = settings;
 	for (enum list i = 0; i < LISTS; i++)
 		for (void *at = json_object_iter(versions[i]); at != nullptr; at = json_object_iter_next(versions[i], at))
-			if (read_expect(t, i, versions[i], json_object_iter_key(at)) != 0)
-				return r.err->code;
+			TRY(read_expect(t, i, versions[i], json_object_iter_key(at)));
 	return 0;
 }
 
@@ -163,9 +161,9 @@ static int read_body(struct transaction *t)
 	if (scope->prunes && json_given(t->args, "vips") == nullptr)
 		return error_set(err, ERR_INVALID,
 		                 "vips: is missing, so prune would delete every VIP; if that is intended, send \"vips\": []");
-	if (config_scope_complete(scope, json_string_value(json_object_get(t->args, "selector")), err) != 0 ||
-	    config_set_read(t->args, &t->set, err) != 0 || read_deletions(t) != 0)
-		return err->code;
+	TRY(config_scope_complete(scope, json_string_value(json_object_get(t->args, "selector")), err));
+	TRY(config_set_read(t->args, &t->set, err));
+	TRY(read_deletions(t));
 	return read_expects(t);
 }
 
@@ -187,7 +185,7 @@ static bool is_pruned(const struct transaction *t, const struct change *c)
 	return c->is_delete;
 }
 
-// ERR_INVALID if the body has a null where a value could have prevented this change.
+// Returns ERR_INVALID if the body has a null where a value could have prevented this change.
 static int blame_null(const struct transaction *t, const struct change *c, struct error *err)
 {
 	static const char *const limits[] = { "tenant", "owner", "selector" };
@@ -204,17 +202,16 @@ static int blame_null(const struct transaction *t, const struct change *c, struc
 	return 0;
 }
 
-// Many clients send null for a field that is not set, so it counts as an absent field. But a script also sends it for
-// an unset variable. It is refused where it makes a difference.
+// Refuses a null where it makes a difference. Many clients send null for a field that is not set, so a null counts as
+// an absent field. But a script also sends null for an unset variable.
 static int check_nulls(const struct store *state, const struct change_list *changes, void *user, struct error *err)
 {
 	for (uint32_t i = 0; i < changes->n; i++)
-		if (blame_null(user, &changes->items[i], err) != 0)
-			return err->code;
+		TRY(blame_null(user, &changes->items[i], err));
 	return 0;
 }
 
-// Of a group or a network.
+// Returns true if the document describes the group or network that the change writes.
 static bool is_document_of(const json_t *document, const struct change *c)
 {
 	const char *tenant = json_get_text(document, "tenant");
@@ -247,7 +244,7 @@ static void format_place(const struct transaction *t, const struct change *c, ch
 			text_copy(buf, JSON_PATH_BYTES, t->set.files[t->set.vips[i].file]);
 }
 
-static void locate(const struct change_list *changes, void *user, struct error *err)
+static void locate_refusal(const struct change_list *changes, void *user, struct error *err)
 {
 	char place[JSON_PATH_BYTES];
 	const struct transaction *t = user;
@@ -286,7 +283,7 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 		                                .is_dry_run = json_get_flag(args, "dry_run") || json_get_flag(args, "preview"),
 		                                .is_preview = json_get_flag(args, "preview"),
 		                                .on_compared = check_nulls,
-		                                .on_refusal = locate,
+		                                .on_refusal = locate_refusal,
 		                                .user = &t };
 	int code = read_body(&t);
 	if (is_last && call->may_consume_args) // their tree is as large as the documents themselves
@@ -308,7 +305,7 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 	return code;
 }
 
-// A name that must be free is looked up anew when the transaction was overtaken.
+// If another writer overtakes the transaction, the next attempt looks up the names that must be free again.
 int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const uint32_t n_attempts = json_given(args, "if_versions") != nullptr ? ATTEMPTS_MAX : 1;

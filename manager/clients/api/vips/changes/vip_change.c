@@ -1,5 +1,6 @@
 #include "manager/clients/api/vips/changes/vip_change.h"
 
+#include "common/base/scope.h"
 #include "manager/clients/api/plan/blocked_endpoints.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/api/plan/dry_run.h"
@@ -10,8 +11,8 @@
 #include "manager/clients/documents/config_fetch.h"
 #include "manager/clients/documents/named_vips.h"
 
-// It borrows the change's lists.
-static struct vip_config place(const struct vip_change *c)
+// Returns a copy of the change's VIP with the address of the change's key. The copy borrows the change's lists.
+static struct vip_config make_placed_vip(const struct vip_change *c)
 {
 	struct vip_config vip = *c->change.vip;
 	vip.vip = c->change.key.addr;
@@ -26,16 +27,18 @@ static bool has_address(const struct vip_change *c)
 
 static int fetch_context(struct api_call *call, const struct vip_change *c, struct error *err)
 {
-	const struct vip_config vip = place(c);
+	const struct vip_config vip = make_placed_vip(c);
 	store_fini(&call->state);
-	const int code = has_address(c) ? client_get_vip_context(call->client, &vip, &call->state, err)
-	                                : client_query(call->client, query_all(OBJECT_CLUSTER, 0), &call->state, err);
-	return code != 0 ? code : config_fetch_network_of(call->client, &vip, &call->state, err);
+	if (has_address(c))
+		TRY(client_get_vip_context(call->client, &vip, &call->state, err));
+	else
+		TRY(client_query(call->client, query_all(OBJECT_CLUSTER, 0), &call->state, err));
+	return config_fetch_network_of(call->client, &vip, &call->state, err);
 }
 
 static void find_warnings(struct api_call *call, struct vip_change *c)
 {
-	struct vip_config vip = place(c);
+	struct vip_config vip = make_placed_vip(c);
 	if (c->change.vip->pool[0] != '\0')
 		named_vips_keep_pool(&call->state, &vip, nullptr);
 	const struct change_list put = { 1, 1, &(struct change){ .key = c->change.key, .vip = &vip } };
@@ -46,17 +49,15 @@ static void find_warnings(struct api_call *call, struct vip_change *c)
 int vip_change_review(struct api_call *call, struct vip_change *c)
 {
 	struct error err = {};
-	if (named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err) != 0)
-		return call->err.code;
+	TRY(named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err));
 	// If only the context cannot be read, the managers decide without it.
 	const int code = fetch_context(call, c, &err);
 	if (code != 0 && code != ERR_TIMEOUT && code != ERR_MALFORMED) {
 		call->err = err;
 		return code;
 	}
-	if (schema_step_from(call->state.schema, call->managers, &(struct change_list){ 1, 1, &c->change },
-	                     &c->submission.schema, &call->err) != 0)
-		return call->err.code;
+	TRY(schema_step_from(call->state.schema, call->managers, &(struct change_list){ 1, 1, &c->change },
+	                     &c->submission.schema, &call->err));
 	if (c->pool_warnings != nullptr)
 		named_vips_keep_pool(&call->state, c->change.vip, c->pool_warnings);
 	c->is_new = code == 0 && store_lookup_vip(&call->state, &c->change.key.addr) == nullptr;
@@ -92,12 +93,11 @@ int vip_change_fail_lookup(struct api_call *call)
 	return error_prefix(&call->err, "the change is made, but its addresses could not be read back: ");
 }
 
-// A new name has an address, and so warnings, only after the command.
-static int look_up(struct api_call *call, struct vip_change *c)
+// Finds the address and the warnings of a VIP with a new name, which gets its address only when the command is applied.
+static int look_up_new_address(struct api_call *call, struct vip_change *c)
 {
 	struct error err = {};
-	if (named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err) != 0)
-		return call->err.code;
+	TRY(named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err));
 	if (!has_address(c))
 		return error_set(&call->err, ERR_NOT_FOUND, "somebody has deleted \"%s\" again", c->change.vip->name);
 	if (c->warnings == nullptr && fetch_context(call, c, &err) == 0 &&
@@ -110,7 +110,7 @@ int vip_change_finish(struct api_call *call, struct vip_change *c, const char *w
 {
 	const struct submission *s = &c->submission;
 	const struct ip_addr *addr = &c->change.key.addr;
-	if (!s->terms.is_dry_run && change_is_unplaced(&c->change) && look_up(call, c) != 0)
+	if (!s->terms.is_dry_run && change_is_unplaced(&c->change) && look_up_new_address(call, c) != 0)
 		return vip_change_fail_lookup(call);
 	*ret_result =
 		submission_result(s, what, json_pack("{s:o?}", "vip", has_address(c) ? json_from_addr(addr) : nullptr));

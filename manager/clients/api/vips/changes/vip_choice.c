@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/base/unicode.h"
 #include "common/model/limits.h"
@@ -12,7 +13,7 @@
 #include "manager/clients/rpc/transaction.h"
 #include "manager/core/index/object_index.h"
 
-#define PREFIX_ADDRESSES_MAX (2 * LIMIT_VIPS) // that are looked at; a VIP with a prefix may cover far more
+#define PREFIX_ADDRESSES_MAX (2 * LIMIT_VIPS) // limits the search; a VIP with a prefix may cover far more
 
 static bool is_in_set(const struct config_set *set, const struct ip_addr *addr)
 {
@@ -35,7 +36,7 @@ static bool take_equal(const struct vip_choice *c, const struct config_set *set,
 	return false;
 }
 
-// False: the prefix has no more.
+// Steps to the next address of the prefix. Returns false if the prefix has no more.
 static bool next_address(const struct ip_prefix *prefix, uint32_t *n_passed, struct ip_addr *ret_addr)
 {
 	*ret_addr = object_index_first_of(prefix);
@@ -70,8 +71,7 @@ static int place_all(struct vip_choice *c, struct config_set *set, struct error 
 		struct vip_config *vip = set->vips[i].config;
 		if (!set->vips[i].lacks_address || take_equal(c, set, vip))
 			continue;
-		if (take_next(c, set, vip, err) != 0)
-			return ERR_LIMIT;
+		TRY(take_next(c, set, vip, err));
 		c->expects.items[c->expects.n++].vip = vip->vip;
 	}
 	return 0;
@@ -103,14 +103,12 @@ int vip_choice_begin(struct vip_choice *c, struct api_call *call, struct config_
 		first++;
 	if (first == set->n_vips)
 		return 0;
-	if (defaults_find_caller(call, &who) != 0)
-		return call->err.code;
+	TRY(defaults_find_caller(call, &who));
 	if (who.role != IDENTITY_TENANT || prunes)
 		return refuse_lack_of_address(call, set, first, who.role == IDENTITY_TENANT);
 	const struct ip_addr id = identity_id(&who);
-	if (client_query(call->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &c->own, &call->err) != 0 ||
-	    client_query_more(call->client, query_all(OBJECT_VIP, 0), &c->own, &call->err) != 0)
-		return call->err.code;
+	TRY(client_query(call->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &c->own, &call->err));
+	TRY(client_query_more(call->client, query_all(OBJECT_VIP, 0), &c->own, &call->err));
 	c->grant = store_lookup_grant(&c->own, &who);
 	const int code = place_all(c, set, &call->err);
 	qsort(set->vips, set->n_vips, sizeof *set->vips, compare_vips);
@@ -123,7 +121,8 @@ void vip_choice_fini(struct vip_choice *c)
 	memory_free(c->expects.items);
 }
 
-// Does the error say that a change cannot have its address, be it for another tenant's VIP there?
+// Returns true if the error says that a change cannot have its address. Another tenant's VIP at that address counts
+// too.
 static bool is_address_refused(const struct error *err)
 {
 	if (strcmp(err->field, "tenant") == 0)
@@ -157,7 +156,7 @@ void vip_choice_report(const struct config_set *set, json_t *result)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char shown[UNICODE_ESCAPED_BYTES(PATH_MAX)];
-	json_t *chosen = json_array();
+	json_auto_t *chosen = json_array();
 	for (uint32_t i = 0; i < set->n_vips; i++) {
 		if (!set->vips[i].lacks_address)
 			continue;
@@ -169,5 +168,4 @@ void vip_choice_report(const struct config_set *set, json_t *result)
 	}
 	if (json_array_size(chosen) > 0)
 		json_object_set(result, "chosen", chosen);
-	json_decref(chosen);
 }

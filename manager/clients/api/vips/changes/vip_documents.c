@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/vips/changes/vip_line.h"
 #include "manager/clients/api/vips/changes/vip_writes.h"
@@ -9,8 +10,7 @@
 static int locate_vip(struct api_call *call, const json_t *args, struct document_place *ret_place)
 {
 	struct ip_addr addr;
-	if (vip_find_addr(call, json_get_text(args, "vip"), &addr) != 0)
-		return call->err.code;
+	TRY(vip_find_addr(call, json_get_text(args, "vip"), &addr));
 	ret_place->key = object_key_of_addr(OBJECT_VIP, &addr);
 	ip_addr_format(&addr, ret_place->name);
 	return 0;
@@ -26,12 +26,11 @@ static void omit_default_timeouts(const json_t *endpoints)
 	}
 }
 
-// It puts the VIP's address into the arguments, so that an edit of its name still means this VIP.
+// Also puts the VIP's address into the arguments, so that an edit of the VIP's name still refers to this VIP.
 static int show_vip(struct api_call *call, json_t *args, json_t **ret_document)
 {
 	struct found_vip found;
-	if (vip_find(call, json_get_text(args, "vip"), 0, &found) != 0)
-		return call->err.code;
+	TRY(vip_find(call, json_get_text(args, "vip"), 0, &found));
 	call->has_etag = found.version != 0;
 	call->etag = found.version;
 	json_object_set_new(args, "vip", json_from_addr(&found.config->vip));
@@ -45,7 +44,7 @@ static json_t *make_vip(struct api_call *call, const void *vip)
 	return vip_find_document(call, vip);
 }
 
-// "443:8443" is an endpoint as `vip create --port` makes it, with the backends of the first endpoint.
+// Turns a text like "443:8443" into an endpoint as `vip create --port` does, with the backends of the first endpoint.
 static json_t *make_endpoint(const char *field, const json_t *endpoints, const char *text, struct error *err)
 {
 	struct typed_ports ports;

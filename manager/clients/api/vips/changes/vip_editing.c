@@ -1,9 +1,10 @@
 // Each edit is predicted here, for its warnings and its plan, and is bound to the version that the prediction read.
 //
-// Edits of backends come from many callers at once, and would keep overtaking each other. So they are not bound, and the
-// leader applies them one after the other (manager/io/peers/questions.c).
+// Edits of backends come from many callers at once, and would keep overtaking each other. So they are not bound, and
+// the leader applies them one after the other (manager/io/peers/questions.c).
 #include "manager/clients/api/vips/changes/vip_editing.h"
 
+#include "common/base/scope.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/names/vip_find.h"
@@ -14,36 +15,33 @@
 #include "manager/core/edits/vip_edits.h"
 #include "manager/clients/documents/vip_network.h"
 
-static int predict(struct api_call *call, const struct vip_edit *edit, struct vip_change *c)
+static int predict_edit(struct api_call *call, const struct vip_edit *edit, struct vip_change *c)
 {
 	const struct vip_config *now = store_lookup_vip(&call->state, &edit->vip);
 	if (edit->kind != VIP_EDIT_ROLLBACK)
 		return vip_edits_resolve(edit, now, nullptr, &c->change, &call->err);
-	struct vip_version then = {};
+	SCOPED(vip_version_fini) struct vip_version then = {};
 	struct lost_protections lost;
-	if (versions_get(call->client, &edit->vip, edit->to_version, &then, &call->err) != 0)
-		return call->err.code;
+	TRY(versions_get(call->client, &edit->vip, edit->to_version, &then, &call->err));
 	protections_compare_vips(now, then.config, &lost);
 	c->warnings = plan_add_lost(json_array(), &lost);
-	const int code = vip_edits_resolve(edit, now, then.config, &c->change, &call->err);
-	vip_version_fini(&then);
-	return code;
+	return vip_edits_resolve(edit, now, then.config, &c->change, &call->err);
 }
 
 static int send_edit(struct api_call *call, const struct vip_edit *edit, struct submission *s)
 {
 	const struct message m = { .type = MESSAGE_VIP_EDIT_REQUEST, .vip_edit = *edit };
 	struct message reply;
-	if (client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err));
 	s->version = reply.version;
 	s->is_unchanged = reply.is_unchanged;
 	s->terms.is_dry_run = edit->is_dry_run;
 	return 0;
 }
 
-// The leader's reason goes before the predicted one: the caller may lack the right to ask at all.
-static int refuse(struct api_call *call, struct vip_edit edit)
+// Refuses an edit whose prediction has failed. The leader's reason takes precedence over the predicted reason, because
+// the caller may lack the right to ask at all.
+static int refuse_edit(struct api_call *call, struct vip_edit edit)
 {
 	edit.is_dry_run = true;
 	if (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND)
@@ -53,24 +51,21 @@ static int refuse(struct api_call *call, struct vip_edit edit)
 	return call->err.code;
 }
 
-static int submit(struct api_call *call, struct vip_edit edit, struct vip_change *c)
+static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
-	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, WITH_NETWORK)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, WITH_NETWORK)));
 	const bool is_of_backend = vip_edit_is_of_backend(&edit);
 	if (is_of_backend)
 		vm_lookup_in_network_of(&call->state, &edit.vip, &edit.dip);
 	if (!edit.has_expect && !is_of_backend) {
-		if (versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0)
-			return call->err.code;
+		TRY(versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err));
 		edit.has_expect = true;
 	}
-	if (predict(call, &edit, c) != 0)
-		return refuse(call, edit);
-	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete &&
-	    vip_change_review(call, c) != 0)
-		return call->err.code;
+	if (predict_edit(call, &edit, c) != 0)
+		return refuse_edit(call, edit);
+	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete)
+		TRY(vip_change_review(call, c));
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		vip_change_warn_of_owner(call, c);
 	s->changes = (struct change_list){ 1, 1, &c->change };
@@ -96,16 +91,15 @@ static int read_target(struct api_call *call, const json_t *args, struct vip_edi
 	return 0;
 }
 
-static int run(struct api_call *call, const json_t *args, struct vip_edit edit, const char *what, json_t **ret_result)
+static int run_edit(struct api_call *call, const json_t *args, struct vip_edit edit, const char *what,
+                    json_t **ret_result)
 {
-	if (read_target(call, args, &edit) != 0)
-		return call->err.code;
-	struct vip_change c = {};
-	int code = submit(call, edit, &c);
+	TRY(read_target(call, args, &edit));
+	SCOPED(vip_change_fini) struct vip_change c = {};
+	int code = submit_edit(call, edit, &c);
 	if (code == 0)
 		code = vip_change_finish(call, &c, edit.kind == VIP_EDIT_TAKE && c.change.is_delete ? "deleted" : what,
 		                         ret_result);
-	vip_change_fini(&c);
 	if (edit.has_expect)
 		api_fail_precondition(call);
 	return code;
@@ -124,33 +118,34 @@ int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 			call,
 			"tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%.63s\"",
 			json_get_text(args, "tenant"));
-	return run(call, args, edit, "given", ret_result);
+	return run_edit(call, args, edit, "given", ret_result);
 }
 
 int vip_editing_take(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct vip_edit edit = { .kind = VIP_EDIT_TAKE, .reserves = json_get_flag(args, "reserve") };
-	return run(call, args, edit, "taken", ret_result);
+	return run_edit(call, args, edit, "taken", ret_result);
 }
 
 int vip_editing_set_policy(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	enum overload_policy policy = OVERLOAD_POLICE;
 	(void)overload_policy_parse(json_get_text(args, "on_overload"), &policy);
-	return run(call, args, (struct vip_edit){ .kind = VIP_EDIT_POLICY, .on_overload = policy }, "applied", ret_result);
+	return run_edit(call, args, (struct vip_edit){ .kind = VIP_EDIT_POLICY, .on_overload = policy }, "applied",
+	                ret_result);
 }
 
 int vip_editing_set_serve(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct vip_edit edit = { .kind = VIP_EDIT_SERVE,
 		                           .stays_at_holder = strcmp(json_get_text(args, "serve"), "holder") == 0 };
-	return run(call, args, edit, "applied", ret_result);
+	return run_edit(call, args, edit, "applied", ret_result);
 }
 
 int vip_editing_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct vip_edit edit = { .kind = VIP_EDIT_ROLLBACK, .to_version = json_get_number(args, "to") };
-	return run(call, args, edit, "rolled back", ret_result);
+	return run_edit(call, args, edit, "rolled back", ret_result);
 }
 
 static int attempt_backend(struct api_call *call, json_t *args, enum vip_edit_kind kind, json_t **ret_result)
@@ -165,7 +160,7 @@ static int attempt_backend(struct api_call *call, json_t *args, enum vip_edit_ki
 	if (json_object_get(args, "endpoint") != nullptr &&
 	    edit_read_name(args, "endpoint", edit.endpoint, &call->err) != 0)
 		return api_bad_request(call);
-	return run(call, args, edit, kind == VIP_EDIT_ADD_BACKEND ? "added" : "removed", ret_result);
+	return run_edit(call, args, edit, kind == VIP_EDIT_ADD_BACKEND ? "added" : "removed", ret_result);
 }
 
 static int attempt_addition(struct api_call *call, json_t *args, json_t **ret_result)

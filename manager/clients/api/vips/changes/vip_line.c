@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/qualified_name.h"
 #include "common/model/traffic.h"
 #include "common/model/typed_port.h"
@@ -28,7 +29,8 @@ static json_t *endpoints_of(const struct vip_line *line)
 	return json_object_get(line->document, "endpoints");
 }
 
-// Probes of a VM or of kube-proxy go to the DIP, where an as_is service may not answer. Its clients' connections show its health instead.
+// Probes of a VM or of kube-proxy go to the DIP, where an as_is service may not answer. So the connections of such a
+// service's clients show its health instead.
 static void set_default_check(json_t *endpoint, bool as_is)
 {
 	if (as_is)
@@ -53,7 +55,7 @@ json_t *vip_line_make_endpoint(const struct typed_ports *typed, bool as_is, bool
 	return endpoint;
 }
 
-// PORT[:TARGET][/PROTOCOL], or FIRST-LAST[/PROTOCOL]
+// Adds an endpoint for an item of the form PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL].
 static int take_endpoint(struct parser *p, const char *item)
 {
 	struct typed_ports typed;
@@ -205,7 +207,8 @@ static int take_lists(struct parser *p)
 	return 0;
 }
 
-// Copies "balance" and "min_backends". Without a port of TCP, all get the balance, and validation refuses `load`.
+// Copies "balance" and "min_backends" to the endpoints. If none uses TCP, all endpoints get the balance, and validation
+// refuses `load`.
 static void copy_balancing(const struct parser *p)
 {
 	for (size_t i = 0; i < json_array_size(endpoints_of(p->line)); i++) {
@@ -219,15 +222,13 @@ static void copy_balancing(const struct parser *p)
 // Without PORT:TARGET, a comma belongs to the probe's path.
 static int take_probes(struct vip_line *line, const char *text, struct error *err)
 {
-	json_t *servers = json_object();
+	json_auto_t *servers = json_object();
 	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		struct vm_name vm;
 		if (!s->is_for_snat)
 			json_object_set_new(servers, vm_name_parse(s->name, &vm) ? vm.name : IP_ADDR_TEXT(&s->addr), json_true());
 	}
-	const int code = probe_text_parse(text, line->has_targets, servers, endpoints_of(line), err);
-	json_decref(servers);
-	return code;
+	return probe_text_parse(text, line->has_targets, servers, endpoints_of(line), err);
 }
 
 // A slash is a part of the name, so only NAME@TENANT names a tenant.
@@ -250,7 +251,7 @@ static int take_name(struct vip_line *line, const char *text, struct error *err)
 	return 0;
 }
 
-// The reader of the document checks their values.
+// Copies the arguments that are also fields of the document. The document's reader checks their values.
 static void copy_fields(const json_t *args, json_t *document)
 {
 	static const char *const fields[] = { "pool",          "tenant",      "labels",      "announce",      "serve",
@@ -273,19 +274,18 @@ int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
 	struct parser p = { .line = line, .args = args, .err = err };
 	*line = (struct vip_line){ .document = json_object(), .vip = json_get_addr(args, "address") };
 	copy_fields(args, line->document);
-	if (take_name(line, json_get_text(args, "name"), err) != 0)
-		return err->code;
+	TRY(take_name(line, json_get_text(args, "name"), err));
 	if (json_is_null(json_object_get(args, "private")))
 		return error_set(err, ERR_INVALID,
 		                 "private: is null, so the VIP would be public; give a value, or leave the field out");
 	if (json_get_flag(args, "private") && json_given(args, "pool") != nullptr)
 		return error_advise(err, ERR_INVALID, ERROR_OPTION_PRIVATE,
 		                    "pool: cannot be combined with --private, which uses the network's addresses");
-	if (check_lists(args, err) != 0 || take_lists(&p) != 0)
-		return err->code;
+	TRY(check_lists(args, err));
+	TRY(take_lists(&p));
 	copy_balancing(&p);
-	if (json_given(args, "probe") != nullptr && take_probes(line, json_get_text(args, "probe"), err) != 0)
-		return err->code;
+	if (json_given(args, "probe") != nullptr)
+		TRY(take_probes(line, json_get_text(args, "probe"), err));
 	if (json_given(args, "network") == nullptr)
 		return 0;
 	const char *tenant = json_string_value(json_object_get(line->document, "tenant"));
@@ -337,12 +337,12 @@ int vip_line_add_dips(struct vip_line *line, struct error *err)
 	if (line->servers[line->n_servers - 1].is_for_snat)
 		json_object_set_new(line->document, "snat", json_object());
 	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
-		if (s->is_for_snat)
+		if (s->is_for_snat) {
 			append_dip(json_object_get(line->document, "snat"), json_from_addr(&s->addr));
-		else if (check_repetition(line, s, err) != 0)
-			return err->code;
-		else
-			add_to_endpoints(line, s);
+			continue;
+		}
+		TRY(check_repetition(line, s, err));
+		add_to_endpoints(line, s);
 	}
 	return 0;
 }

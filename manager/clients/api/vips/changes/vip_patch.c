@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "common/model/traffic.h"
 #include "common/model/value_text.h"
@@ -49,21 +50,19 @@ static void add_servers(const struct store *state, const struct network *n, cons
 // Appends an object to `drafts` for each chosen endpoint, with its new "probe".
 static int parse_probes(struct api_call *call, const json_t *args, const struct vip_config *vip, json_t *drafts)
 {
-	json_t *servers = json_object();
+	json_auto_t *servers = json_object();
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
 		if (!is_chosen(args, e))
 			continue;
 		json_array_append_new(drafts, json_object());
 		add_servers(&call->state, vip_network_lookup(&call->state, vip), e, servers);
 	}
-	const int code = probe_text_parse(json_get_text(args, "probe"), true, servers, drafts, &call->err);
-	json_decref(servers);
-	if (code != 0)
+	if (probe_text_parse(json_get_text(args, "probe"), true, servers, drafts, &call->err) != 0)
 		return api_bad_request(call);
 	return check_endpoints(args, vip, "probe", &call->err);
 }
 
-// The fields that a probe's text cannot express stay, as far as the new type takes them.
+// Keeps the fields that a probe's text cannot express, if the new type of probe accepts them.
 static void keep_fields(const json_t *before, json_t *probe)
 {
 	static const char *const of_all_types[] = { "interval_ms", "timeout_ms", "up", "down" };
@@ -88,16 +87,14 @@ static int replace_probe(struct endpoint *e, json_t *probe, json_t *warnings, st
 {
 	char subject[2 * NAME_BYTES];
 	struct json_reader r;
-	json_t *before = make_probe(&e->probe);
+	json_auto_t *before = make_probe(&e->probe);
 	keep_fields(before, probe);
 	e->probe = (struct probe){};
 	json_reader_init(&r, probe, "probe.", err);
 	fields_json_read(&r, &probe_record, &e->probe);
-	json_t *after = make_probe(&e->probe);
+	json_auto_t *after = make_probe(&e->probe);
 	text_format(subject, sizeof subject, "the probe of endpoint %s", e->name);
 	body_warn_of_omissions(subject, before, after, probe, warnings);
-	json_decref(before);
-	json_decref(after);
 	if (e->eject_after != 0)
 		json_array_append_new(warnings, json_sprintf("endpoint %s: the probe replaces its eject_after", e->name));
 	e->eject_after = 0;
@@ -106,21 +103,20 @@ static int replace_probe(struct endpoint *e, json_t *probe, json_t *warnings, st
 
 static int set_probes(struct api_call *call, const json_t *args, struct vip_config *vip, json_t *warnings)
 {
-	json_t *drafts = json_array();
+	json_auto_t *drafts = json_array();
 	size_t n_chosen = 0;
-	int code = parse_probes(call, args, vip, drafts);
-	for (struct endpoint *e = vip->endpoints; code == 0 && e < vip->endpoints + vip->n_endpoints; e++) {
+	TRY(parse_probes(call, args, vip, drafts));
+	for (struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
 		if (!is_chosen(args, e))
 			continue;
 		json_t *probe = json_object_get(json_array_get(drafts, n_chosen++), "probe");
 		if (probe == nullptr)
 			e->probe = (struct probe){};
 		else if (replace_probe(e, probe, warnings, &call->err) != 0)
-			code = api_bad_request(call);
+			return api_bad_request(call);
 	}
-	json_decref(drafts);
-	if (code != 0 || vip_config_validate(vip, &call->err) == 0)
-		return code;
+	if (vip_config_validate(vip, &call->err) == 0)
+		return 0;
 	if (n_chosen > 1)
 		error_advise(&call->err, ERR_INVALID, ERROR_OPTION_ENDPOINT, "%s; --endpoint chooses one endpoint",
 		             call->err.text);
@@ -135,7 +131,8 @@ static const char *find_balancing_argument(const json_t *args)
 	return json_given(args, "min_backends") != nullptr ? "min_backends" : nullptr;
 }
 
-// Sets "balance" and "min_backends". Without a TCP endpoint, all get the balance, and validation refuses `load`.
+// Sets "balance" and "min_backends". If no chosen endpoint uses TCP, all of them get the balance, and validation
+// refuses `load`.
 static int set_balancing(const json_t *args, struct vip_config *vip, struct error *err)
 {
 	if (find_balancing_argument(args) == nullptr)
@@ -160,7 +157,7 @@ static void set_switch(const json_t *args, const char *field, const char *word, 
 		*is_on = strcmp(json_get_text(args, field), word) == 0;
 }
 
-// A VIP that all servers serve loses these names, as in vip_edits_resolve.
+// Sets the VIP's preferred server or its sync group. A VIP that all servers serve loses both, as in vip_edits_resolve.
 static void set_holder_name(const json_t *args, const char *field, bool has_holder, char name[NAME_BYTES])
 {
 	if (json_given(args, field) == nullptr && has_holder)
@@ -180,38 +177,27 @@ static int set_failover(struct api_call *call, const json_t *args, struct vip_co
 	return vip_config_validate(vip, &call->err) == 0 ? 0 : api_bad_request(call);
 }
 
-// The change is bound to the version that was read, so it undoes nobody else's.
-static int submit_patch(struct api_call *call, const json_t *args, struct vip_change *c, json_t *warnings)
+// The change is bound to the version that was read, so it cannot undo another writer's change.
+static int attempt_patch(struct api_call *call, json_t *args, json_t **ret_result)
 {
+	SCOPED(vip_change_fini) struct vip_change c = { .has_expect = true };
+	json_auto_t *warnings = json_array();
 	struct found_vip found;
-	if (vip_find(call, json_get_text(args, "vip"), WITH_DIPS | WITH_NETWORK, &found) != 0 ||
-	    versions_find(call->client, &found.config->vip, call->state.version, &c->expect.version, &call->err) != 0)
-		return call->err.code;
+	TRY(vip_find(call, json_get_text(args, "vip"), WITH_DIPS | WITH_NETWORK, &found));
+	TRY(versions_find(call->client, &found.config->vip, call->state.version, &c.expect.version, &call->err));
 	struct vip_config *vip = vip_config_clone(found.config);
 	if (vip == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	c->change = (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
-	if (set_balancing(args, vip, &call->err) != 0 || set_failover(call, args, vip) != 0)
-		return call->err.code;
-	if (json_given(args, "probe") != nullptr && set_probes(call, args, vip, warnings) != 0)
-		return call->err.code;
-	if (vip_change_review(call, c) != 0)
-		return call->err.code;
-	return vip_change_submit(call, args, c);
-}
-
-static int attempt_patch(struct api_call *call, json_t *args, json_t **ret_result)
-{
-	struct vip_change c = { .has_expect = true };
-	json_t *warnings = json_array();
-	int code = submit_patch(call, args, &c, warnings);
-	if (code == 0)
-		code = vip_change_finish(call, &c, "applied", ret_result);
-	if (code == 0)
-		body_add_warnings(*ret_result, warnings);
-	json_decref(warnings);
-	vip_change_fini(&c);
-	return code;
+	c.change = (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
+	TRY(set_balancing(args, vip, &call->err));
+	TRY(set_failover(call, args, vip));
+	if (json_given(args, "probe") != nullptr)
+		TRY(set_probes(call, args, vip, warnings));
+	TRY(vip_change_review(call, &c));
+	TRY(vip_change_submit(call, args, &c));
+	TRY(vip_change_finish(call, &c, "applied", ret_result));
+	body_add_warnings(*ret_result, warnings);
+	return 0;
 }
 
 int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
@@ -225,8 +211,7 @@ int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
 		return api_bad_request(call);
 	if (has_endpoint && json_given(args, "probe") == nullptr && find_balancing_argument(args) == nullptr)
 		return api_refuse(call, "endpoint: chooses the endpoint for a probe, but no probe is given");
-	if (holder_fields_check(call, args) != 0)
-		return call->err.code;
+	TRY(holder_fields_check(call, args));
 	for (size_t i = 0; i < countof(patched); i++)
 		if (json_given(args, patched[i]) != nullptr)
 			return edit_run(call, args, attempt_patch, ret_result);

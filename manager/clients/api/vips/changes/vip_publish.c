@@ -1,9 +1,9 @@
 #include "manager/clients/api/vips/changes/vip_publish.h"
 
 #include <stdcountof.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/io/os/scoped.h"
 #include "common/model/objects/machine.h"
 #include "common/model/pools/pool.h"
 #include "common/model/trust/token.h"
@@ -24,6 +24,8 @@
 #include "manager/clients/documents/vip_json.h"
 #include "manager/clients/documents/vip_network.h"
 
+SCOPED_PTR_DEFINE(struct vip_config *, vip_config_destroy)
+
 #define ADDRESSES_PER_QUERY 512
 
 struct publication {
@@ -31,22 +33,28 @@ struct publication {
 	const json_t *args;
 	struct identity caller;
 	struct vip_line line;
-	const struct network *network; // of the argument; NULL: none was given
+	const struct network *network; // the network that the arguments name, or NULL
 	struct vip_config *vip; // the finished document, with private addresses
 	bool has_namesake;
 	json_t *warnings;
 };
 
+static void publication_fini(struct publication *p)
+{
+	vip_line_fini(&p->line);
+	vip_config_destroy(p->vip);
+	json_decref(p->warnings);
+}
+
 // ---- completing the document ----
 
-// If a network is given, the servers' addresses are private ones. They are DIPs from here on.
+// If a network is given, the servers' addresses are private. This converts them to DIPs for the later steps.
 static int enter_network(struct publication *p)
 {
 	struct vip_line *line = &p->line;
 	if (line->network.name[0] == '\0')
 		return 0;
-	if (network_cache_find(p->call->client, line->network.name, line->network.tenant, &p->network, &p->call->err) != 0)
-		return p->call->err.code;
+	TRY(network_cache_find(p->call->client, line->network.name, line->network.tenant, &p->network, &p->call->err));
 	const struct network *n = p->network;
 	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		const struct ip_addr typed = s->addr;
@@ -62,20 +70,20 @@ static int fetch_objects(struct api_call *call, const struct vip_line *line)
 	struct ip_addr addrs[ADDRESSES_PER_QUERY];
 	struct query by_addr = { .kind = OBJECT_DIP, .by = QUERY_KEY, .with = WITH_POLICY | WITH_NETWORK, .addrs = addrs };
 	const struct ip_addr id = vip_name_id("", json_get_text(line->document, "name"));
-	int code = api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, WITH_NETWORK));
-	for (const struct line_server *s = line->servers; code == 0 && s < line->servers + line->n_servers; s++) {
+	TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, WITH_NETWORK)));
+	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		if (s->name[0] == '\0')
 			addrs[by_addr.n_addrs++] = s->addr;
 		else
-			code = vm_lookup_fetch(call->client, s->name, &call->state, &call->err);
+			TRY(vm_lookup_fetch(call->client, s->name, &call->state, &call->err));
 		if (by_addr.n_addrs == ADDRESSES_PER_QUERY) {
-			code = api_query_more(call, by_addr);
+			TRY(api_query_more(call, by_addr));
 			by_addr.n_addrs = 0;
 		}
 	}
-	if (code == 0 && by_addr.n_addrs > 0)
-		code = api_query_more(call, by_addr);
-	return code != 0 ? code : defaults_fetch_pools(call->client, &call->state, &call->err);
+	if (by_addr.n_addrs > 0)
+		TRY(api_query_more(call, by_addr));
+	return defaults_fetch_pools(call->client, &call->state, &call->err);
 }
 
 static int choose_pool(const struct store *state, const char *name, const struct pool **ret_pool, struct error *err)
@@ -95,7 +103,7 @@ static int choose_pool(const struct store *state, const char *name, const struct
 	                    "`anantactl pool create default FIRST-LAST`");
 }
 
-// The tenant only chooses among VMs of one name. The managers decide whether a VIP may use another tenant's.
+// The tenant only chooses among VMs that share a name. The managers decide whether a VIP may use another tenant's VM.
 static struct vm_scope make_scope(const struct publication *p, const char *name, enum vm_family family)
 {
 	struct ip_addr addr;
@@ -113,7 +121,7 @@ static bool has_family(const struct publication *p, const char *name, enum vm_fa
 	return vm_lookup_count(make_scope(p, name, family), name, &addr) > 0;
 }
 
-// Any address among the arguments decides. Otherwise IPv4 is preferred.
+// Chooses the address family. Any address among the arguments decides it. Otherwise IPv4 is preferred.
 static enum vm_family choose_family(const struct publication *p, const struct pool *pool)
 {
 	const struct vip_line *line = &p->line;
@@ -153,13 +161,13 @@ static int choose_tenant(struct publication *p)
 		return 0;
 	for (uint32_t i = 0; tenant[0] == '\0' && i < p->line.n_servers; i++)
 		tenant = store_owner(&call->state, &p->line.servers[i].addr);
-	if (tenant[0] == '\0' && defaults_find_tenant(call->client, &p->caller, &call->state, &tenant, &call->err) != 0)
-		return call->err.code;
+	if (tenant[0] == '\0')
+		TRY(defaults_find_tenant(call->client, &p->caller, &call->state, &tenant, &call->err));
 	json_object_set_new(p->line.document, "tenant", json_string(tenant));
 	return 0;
 }
 
-// If the servers are members, the document names their network, and lists their private addresses.
+// If the servers are members of a private network, the document names that network and lists their private addresses.
 static int name_network(const struct store *state, struct vip_line *line, struct error *err)
 {
 	const bool is_private = json_given(line->document, "private") != nullptr;
@@ -186,13 +194,12 @@ static int complete_document(struct publication *p)
 	struct api_call *call = p->call;
 	const struct pool *pool = nullptr;
 	if (json_given(p->args, "address") == nullptr && !json_get_flag(p->args, "private")) {
-		if (choose_pool(&call->state, json_string_value(json_object_get(p->args, "pool")), &pool, &call->err) != 0)
-			return call->err.code;
+		TRY(choose_pool(&call->state, json_string_value(json_object_get(p->args, "pool")), &pool, &call->err));
 		json_object_set_new(p->line.document, "pool", json_string(pool->name));
 	}
-	if (resolve_servers(p, choose_family(p, pool)) != 0 || choose_tenant(p) != 0 ||
-	    name_network(&call->state, &p->line, &call->err) != 0)
-		return call->err.code;
+	TRY(resolve_servers(p, choose_family(p, pool)));
+	TRY(choose_tenant(p));
+	TRY(name_network(&call->state, &p->line, &call->err));
 	if (vip_line_add_dips(&p->line, &call->err) != 0 || vip_json_read(p->line.document, "", &p->vip, &call->err) != 0)
 		return api_bad_request(call);
 	return 0;
@@ -208,7 +215,7 @@ static const struct vip_config *find_namesake(const struct store *state, const s
 	return nullptr;
 }
 
-// Unless a pool is given, a replaced VIP stays in its own, whichever the default is.
+// Unless a pool is given, a replaced VIP stays in its own pool, even if another pool is the default.
 static void keep_pool(struct publication *p)
 {
 	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
@@ -228,8 +235,8 @@ static bool has_server_as_backend(const struct store *state, const struct vip_li
 	return false;
 }
 
-// A server drops the connections that as_is delivers unless it has the address, so its agent assigns that by default.
-// A VIP that exists keeps its own choice, so that repeating the command changes nothing.
+// A server drops the connections that as_is delivers unless it has the VIP's address, so its agent assigns the address
+// by default. An existing VIP keeps its own choice, so that repeating the command changes nothing.
 static void choose_assignment(struct publication *p)
 {
 	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
@@ -243,12 +250,13 @@ static void choose_assignment(struct publication *p)
 		json_object_set_new(p->line.document, "assign_address", json_string("active"));
 }
 
-// The managers refuse these, too, but they can speak only of versions.
+// Refuses an address or a name that is in use. The managers would refuse it too, but their error speaks only of
+// versions.
 static int check_conflicts(struct publication *p, struct vip_config *vip)
 {
 	struct api_call *call = p->call;
-	if (!vip_is_unplaced(vip) && api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &vip->vip, 0)) != 0)
-		return call->err.code;
+	if (!vip_is_unplaced(vip))
+		TRY(api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &vip->vip, 0)));
 	const struct vip_config *old = find_namesake(&call->state, vip);
 	const struct vip_config *holder = store_lookup_vip(&call->state, &vip->vip);
 	if (holder != nullptr && holder != old)
@@ -269,24 +277,21 @@ static int check_conflicts(struct publication *p, struct vip_config *vip)
 static int compare_with_stored(struct publication *p)
 {
 	struct error *err = &p->call->err;
-	struct vip_config *with_dips = vip_config_clone(p->vip);
+	SCOPED_PTR(vip_config_destroy) struct vip_config *with_dips = vip_config_clone(p->vip);
 	if (with_dips == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	int code = vip_network_to_dips(vip_network_lookup(&p->call->state, p->vip), with_dips, err);
+	const int code = vip_network_to_dips(vip_network_lookup(&p->call->state, p->vip), with_dips, err);
 	if (code != 0 && strcmp(err->field, "private") == 0)
 		error_rename_field(err, "address");
-	if (code == 0)
-		code = check_conflicts(p, with_dips);
-	vip_config_destroy(with_dips);
-	return code;
+	return code != 0 ? code : check_conflicts(p, with_dips);
 }
 
 // ---- warnings ----
 
-// The arguments cannot give a backend its weight.
+// Warns of backends that lose their role as a backup, or their weight, which the arguments cannot express.
 static void warn_of_backends(const char *subject, const json_t *before, const json_t *after, json_t *warnings)
 {
-	json_t *changes = document_diff(json_object_get(before, "dips"), json_object_get(after, "dips"));
+	json_auto_t *changes = document_diff(json_object_get(before, "dips"), json_object_get(after, "dips"));
 	for (size_t i = 0; i < json_array_size(changes); i++) {
 		const json_t *change = json_array_get(changes, i);
 		const char *field = strrchr(json_get_text(change, "field"), ']') + 1;
@@ -294,18 +299,16 @@ static void warn_of_backends(const char *subject, const json_t *before, const js
 			json_array_append_new(warnings, json_sprintf("%s is replaced as a whole, which changes its backend %s",
 			                                             subject, DOCUMENT_CHANGE_TEXT(change)));
 	}
-	json_decref(changes);
 }
 
 // The endpoint's probe and as_is count as named only if an argument has set them.
 static void warn_of_endpoint(const json_t *args, const json_t *before, const json_t *after, json_t *warnings)
 {
 	char subject[2 * NAME_BYTES];
-	json_t *named = json_pack("{s:b, s:b, s:O*, s:O*}", "name", true, "dips", true, "probe", json_given(args, "probe"),
-	                          "as_is", json_given(args, "as_is"));
+	json_auto_t *named = json_pack("{s:b, s:b, s:O*, s:O*}", "name", true, "dips", true, "probe",
+	                               json_given(args, "probe"), "as_is", json_given(args, "as_is"));
 	text_format(subject, sizeof subject, "endpoint %s", json_get_text(before, "name"));
 	body_warn_of_omissions(subject, before, after, named, warnings);
-	json_decref(named);
 	warn_of_backends(subject, before, after, warnings);
 }
 
@@ -316,14 +319,15 @@ static bool has_same_ports(const json_t *a, const json_t *b)
 	       strcmp(json_get_text(a, "ports"), json_get_text(b, "ports")) == 0;
 }
 
-// The arguments cannot say all that a document can, and a request that only changes the backends easily omits a label.
+// Warns of the fields that a replaced VIP loses. The arguments cannot express everything that a document can, and a
+// request that only changes the backends easily omits a label.
 static void warn_of_omissions(const struct publication *p)
 {
 	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
 	if (old == nullptr)
 		return;
-	json_t *before = vip_network_make_document(vip_network_lookup(&p->call->state, old), old);
-	json_t *after = vip_json_make(p->vip);
+	json_auto_t *before = vip_network_make_document(vip_network_lookup(&p->call->state, old), old);
+	json_auto_t *after = vip_json_make(p->vip);
 	const json_t *old_endpoints = json_object_get(before, "endpoints");
 	const json_t *endpoints = json_object_get(after, "endpoints");
 	json_object_del(before, "vip");
@@ -342,8 +346,6 @@ static void warn_of_omissions(const struct publication *p)
 			json_array_append_new(p->warnings, json_sprintf("the VIP is replaced as a whole, and loses its endpoint %s",
 			                                                json_get_text(e, "name")));
 	}
-	json_decref(before);
-	json_decref(after);
 }
 
 static bool lists_url(const struct vip_config *vip, const char *url)
@@ -379,40 +381,32 @@ static void warn_of_consoles(const struct publication *p)
 
 // ---- submitting it ----
 
-// Only a transaction offers a preview.
+// Plans the VIP as a transaction, because only a transaction offers a preview.
 static int plan_vip(struct publication *p, json_t **ret_result)
 {
 	static const char *const fields[] = { "result", "version", "dry_run", "schema", "plan" };
-	struct config_set set;
-	json_t *planned = nullptr;
-	char *text = json_dumps(p->line.document, JSON_COMPACT);
+	SCOPED(config_set_fini) struct config_set set = {};
+	json_auto_t *planned = nullptr;
+	SCOPED_PTR(free) char *text = json_dumps(p->line.document, JSON_COMPACT);
 	if (text == nullptr)
 		return error_set(&p->call->err, ERR_NO_MEMORY, "out of memory");
-	int code = config_set_parse(text, strlen(text), "the VIP", &set, &p->call->err);
-	free(text);
-	if (code != 0)
-		return code;
+	TRY(config_set_parse(text, strlen(text), "the VIP", &set, &p->call->err));
 	const struct apply_request request = { &set, .is_dry_run = true, .is_preview = json_get_flag(p->args, "preview") };
 	api_call_clear(p->call);
-	code = apply_run(p->call, &request, &planned);
-	config_set_fini(&set);
-	if (code != 0)
-		return code;
+	TRY(apply_run(p->call, &request, &planned));
 	*ret_result =
 		json_pack("{s:O?}", "vip", json_object_get(json_array_get(json_object_get(planned, "names"), 0), "vip"));
 	for (size_t i = 0; i < countof(fields); i++)
 		json_object_set(*ret_result, fields[i], json_object_get(planned, fields[i]));
-	json_decref(planned);
 	return 0;
 }
 
 static int put_vip(struct publication *p, json_t **ret_result)
 {
-	json_t *args = json_pack("{s:s, s:o}", "vip", p->vip->name, "document", vip_json_make(p->vip));
+	json_auto_t *args = json_pack("{s:s, s:o}", "vip", p->vip->name, "document", vip_json_make(p->vip));
 	if (!p->has_namesake || !json_get_flag(p->args, "replace"))
 		json_object_set_new(args, "if_version", json_integer(0)); // the VIP must be new, or equal
 	const int code = vip_writes_put(p->call, args, ret_result);
-	json_decref(args);
 	if (error_reason(&p->call->err) == REASON_PRECONDITION) // the caller has named no version
 		p->call->err.reason = REASON_OBJECT_CHANGED;
 	return code;
@@ -420,56 +414,41 @@ static int put_vip(struct publication *p, json_t **ret_result)
 
 static int submit_vip(struct publication *p, json_t **ret_result)
 {
-	json_t *made = nullptr;
+	json_auto_t *made = nullptr;
 	const bool is_plan = json_get_flag(p->args, "dry_run") || json_get_flag(p->args, "preview");
-	const int code = is_plan ? plan_vip(p, &made) : put_vip(p, &made);
-	if (code != 0) {
-		json_decref(made);
-		return code;
-	}
+	TRY(is_plan ? plan_vip(p, &made) : put_vip(p, &made));
 	const bool is_new = is_plan ? !p->has_namesake : p->call->is_created;
 	if (strcmp(json_get_text(made, "result"), "unchanged") != 0)
 		json_object_set_new(made, "result", json_string(is_new ? "created" : "replaced"));
 	*ret_result = json_pack("{s:n, s:s, s:n, s:n, s:[]}", "vip", "name", p->vip->name, "result", "version", "warnings");
-	json_object_update_new(*ret_result, made);
+	json_object_update(*ret_result, made);
 	json_object_set_new(*ret_result, "document", vip_json_make(p->vip));
 	body_add_warnings(*ret_result, p->warnings);
 	return 0;
 }
 
-static int publish(struct publication *p, json_t **ret_result)
-{
-	struct api_call *call = p->call;
-	if (vip_line_parse(&p->line, p->args, &call->err) != 0)
-		return api_bad_request(call);
-	if (defaults_find_caller(call, &p->caller) != 0 || enter_network(p) != 0 || fetch_objects(call, &p->line) != 0 ||
-	    complete_document(p) != 0)
-		return call->err.code;
-	keep_pool(p);
-	choose_assignment(p);
-	if (compare_with_stored(p) != 0)
-		return call->err.code;
-	warn_of_consoles(p);
-	warn_of_omissions(p);
-	if (strchr(json_get_text(p->args, "name"), '@') == nullptr)
-		vip_lookup_note_literal(call, p->vip->name, p->vip->tenant, p->warnings);
-	return submit_vip(p, ret_result);
-}
-
 static int attempt_publication(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct publication p = { .call = call, .args = args, .warnings = json_array() };
-	const int code = publish(&p, ret_result);
-	vip_line_fini(&p.line);
-	vip_config_destroy(p.vip);
-	json_decref(p.warnings);
-	return code;
+	SCOPED(publication_fini) struct publication p = { .call = call, .args = args, .warnings = json_array() };
+	if (vip_line_parse(&p.line, args, &call->err) != 0)
+		return api_bad_request(call);
+	TRY(defaults_find_caller(call, &p.caller));
+	TRY(enter_network(&p));
+	TRY(fetch_objects(call, &p.line));
+	TRY(complete_document(&p));
+	keep_pool(&p);
+	choose_assignment(&p);
+	TRY(compare_with_stored(&p));
+	warn_of_consoles(&p);
+	warn_of_omissions(&p);
+	if (strchr(json_get_text(args, "name"), '@') == nullptr)
+		vip_lookup_note_literal(call, p.vip->name, p.vip->tenant, p.warnings);
+	return submit_vip(&p, ret_result);
 }
 
 // If somebody else takes the name first, the next attempt finds that VIP.
 int vip_publish_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	if (holder_fields_check(call, args) != 0)
-		return call->err.code;
+	TRY(holder_fields_check(call, args));
 	return edit_run(call, args, attempt_publication, ret_result);
 }

@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/json/fields_json.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/base/server_names.h"
@@ -18,35 +19,32 @@
 
 static int map_to_dips(struct api_call *call, struct vip_config *vip)
 {
-	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 ||
-	    config_fetch_network_of(call->client, vip, &call->state, &call->err) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_all(OBJECT_CLUSTER, 0)));
+	TRY(config_fetch_network_of(call->client, vip, &call->state, &call->err));
 	return vip_network_to_dips(vip_network_lookup(&call->state, vip), vip, &call->err);
 }
 
 static int read_document(struct api_call *call, json_t *document, struct vip_change *c)
 {
 	c->change.key.kind = OBJECT_VIP; // so that the change owns the document, even if it is refused
-	int code = vip_json_read(document, "", &c->change.vip, &call->err);
-	if (code == 0)
-		code = server_names_resolve_vip(call->client, c->change.vip, &call->err);
-	if (code == 0 && c->change.vip->network[0] != '\0')
-		code = map_to_dips(call, c->change.vip);
-	if (code == 0)
-		c->change.key = object_key_of(OBJECT_VIP, c->change.vip);
-	return code;
+	TRY(vip_json_read(document, "", &c->change.vip, &call->err));
+	TRY(server_names_resolve_vip(call->client, c->change.vip, &call->err));
+	if (c->change.vip->network[0] != '\0')
+		TRY(map_to_dips(call, c->change.vip));
+	c->change.key = object_key_of(OBJECT_VIP, c->change.vip);
+	return 0;
 }
 
-static int put(struct api_call *call, json_t *args, struct vip_change *c, const char *what, json_t **ret_result)
+static int put_document(struct api_call *call, json_t *args, struct vip_change *c, const char *what,
+                        json_t **ret_result)
 {
 	json_t *document = json_object_get(args, "document");
 	c->pool_warnings = json_get_flag(args, "take_over") ? nullptr : json_array();
-	if (vip_change_review(call, c) != 0 || vip_change_submit(call, args, c) != 0)
-		return call->err.code;
+	TRY(vip_change_review(call, c));
+	TRY(vip_change_submit(call, args, c));
 	// A name was looked up before the state was read.
 	const uint64_t read_version = c->is_new && change_is_unplaced(&c->change) ? 0 : call->state.version;
-	if (vip_change_finish(call, c, what, ret_result) != 0)
-		return call->err.code;
+	TRY(vip_change_finish(call, c, what, ret_result));
 	call->is_created = versions_find_effect(call->client, &c->change.key.addr, &c->submission, read_version,
 	                                        !c->is_new) == PUT_CREATED;
 	body_warn(&vip_record, document, *ret_result);
@@ -55,15 +53,14 @@ static int put(struct api_call *call, json_t *args, struct vip_change *c, const 
 
 // ---- create ----
 
-// Only a transaction can try one address of a tenant's grant after the other.
+// Creates a VIP that has no address. Only a transaction can try the addresses of a tenant's grant one after the other.
 static int create_in_grant(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	static const char *const lists[] = { "created", "changed", "deleted", "unchanged", "settings", "chosen" };
 	const char *const path = "vips[0].";
-	json_t *all = json_pack("{s:[O], s:b}", "vips", json_object_get(args, "document"), "dry_run",
-	                        (int)json_get_flag(args, "dry_run"));
+	json_auto_t *all = json_pack("{s:[O], s:b}", "vips", json_object_get(args, "document"), "dry_run",
+	                             (int)json_get_flag(args, "dry_run"));
 	const int code = transactions_apply(call, all, ret_result);
-	json_decref(all);
 	if (code != 0 && strncmp(call->err.field, path, strlen(path)) == 0)
 		error_rename_field(&call->err, call->err.field + strlen(path));
 	if (code != 0)
@@ -84,17 +81,16 @@ static int create_in_grant(struct api_call *call, json_t *args, json_t **ret_res
 int vip_writes_create(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char text[VIP_NAME_BYTES];
-	struct vip_change c = { .has_expect = true };
+	SCOPED(vip_change_fini) struct vip_change c = { .has_expect = true };
 	json_t *document = json_object_get(args, "document");
 	if (vip_json_lacks_address(document))
 		return create_in_grant(call, args, ret_result);
 	int code = read_document(call, document, &c);
 	if (code == 0)
-		code = put(call, args, &c, "created", ret_result);
+		code = put_document(call, args, &c, "created", ret_result);
 	if (code != 0 && c.change.vip != nullptr && error_row(&call->err)->retry == RETRY_AFRESH)
 		error_set(&call->err, ERR_CONFLICT, "%s: %s exists with another configuration",
 		          change_is_unplaced(&c.change) ? "name" : "vip", vip_title(c.change.vip, text));
-	vip_change_fini(&c);
 	return code;
 }
 
@@ -112,8 +108,7 @@ static int inherit_place(struct api_call *call, const char *name, json_t *docume
 	if (tenant[0] == '\0' || json_given(document, "vip") != nullptr || json_given(document, "pool") != nullptr ||
 	    json_given(document, "private") != nullptr)
 		return 0;
-	if (api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0)));
 	const bool has_family = vip_json_read(document, "", &draft, &err) == 0;
 	for (uint32_t i = 0; i < call->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&call->state, i);
@@ -128,22 +123,22 @@ static int inherit_place(struct api_call *call, const char *name, json_t *docume
 	return 0;
 }
 
-static int read_at(struct api_call *call, const struct vip_reference *path, json_t *document, struct vip_change *c)
+static int read_document_at_path(struct api_call *call, const struct vip_reference *path, json_t *document,
+                                 struct vip_change *c)
 {
 	if (path->name[0] != '\0') {
-		if (body_follow_path(document, "name", path->name, &call->err) != 0 ||
-		    body_follow_path(document, "tenant", path->tenant, &call->err) != 0 ||
-		    inherit_place(call, path->name, document) != 0)
-			return call->err.code;
+		TRY(body_follow_path(document, "name", path->name, &call->err));
+		TRY(body_follow_path(document, "tenant", path->tenant, &call->err));
+		TRY(inherit_place(call, path->name, document));
 		return read_document(call, document, c);
 	}
 	if (json_given(document, "vip") == nullptr && json_given(document, "private") == nullptr)
 		json_object_set_new(document, "vip", json_from_addr(&path->addr));
-	int code = read_document(call, document, c);
-	if (code == 0 && change_is_unplaced(&c->change))
-		code = named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err);
-	if (code != 0 || ip_addr_equal(&c->change.key.addr, &path->addr))
-		return code;
+	TRY(read_document(call, document, c));
+	if (change_is_unplaced(&c->change))
+		TRY(named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err));
+	if (ip_addr_equal(&c->change.key.addr, &path->addr))
+		return 0;
 	return error_set(&call->err, ERR_INVALID, "vip: is %s, but the path says %s", IP_ADDR_TEXT(&c->change.key.addr),
 	                 IP_ADDR_TEXT(&path->addr));
 }
@@ -151,28 +146,20 @@ static int read_at(struct api_call *call, const struct vip_reference *path, json
 int vip_writes_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct vip_reference path;
-	struct vip_change c = {};
 	if (vip_reference_parse(json_get_text(args, "vip"), &path, &call->err) != 0)
 		return api_bad_request(call);
-	json_t *document = json_copy(json_object_get(args, "document"));
-	int code = read_at(call, &path, document, &c);
-	json_decref(document);
-	if (code == 0)
-		code = put(call, args, &c, "applied", ret_result);
-	vip_change_fini(&c);
-	return code;
+	SCOPED(vip_change_fini) struct vip_change c = {};
+	json_auto_t *document = json_copy(json_object_get(args, "document"));
+	TRY(read_document_at_path(call, &path, document, &c));
+	return put_document(call, args, &c, "applied", ret_result);
 }
 
 int vip_writes_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct vip_change c = { .change = { .key.kind = OBJECT_VIP, .is_delete = true } };
-	if (vip_find_addr(call, json_get_text(args, "vip"), &c.change.key.addr) != 0 ||
-	    api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &c.change.key.addr, 0)) != 0)
-		return call->err.code;
+	SCOPED(vip_change_fini) struct vip_change c = { .change = { .key.kind = OBJECT_VIP, .is_delete = true } };
+	TRY(vip_find_addr(call, json_get_text(args, "vip"), &c.change.key.addr));
+	TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &c.change.key.addr, 0)));
 	vip_change_warn_of_owner(call, &c);
-	int code = vip_change_submit(call, args, &c);
-	if (code == 0)
-		code = vip_change_finish(call, &c, "deleted", ret_result);
-	vip_change_fini(&c);
-	return code;
+	TRY(vip_change_submit(call, args, &c));
+	return vip_change_finish(call, &c, "deleted", ret_result);
 }
