@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/unicode.h"
 #include "common/io/os/log.h"
 #include "common/io/os/utc.h"
@@ -20,7 +21,7 @@ struct audit {
 	uint64_t manager;
 	struct workers *workers;
 	uint32_t n_jobs;
-	uint32_t n_waiting[2]; // records of these: of the main series, and of shares
+	uint32_t n_waiting[2]; // records in these jobs: [0] for the main series, [1] for shares
 	bool is_ending;
 	struct audit_counts counts;
 	char problem[ERROR_TEXT_BYTES]; // the last one that was logged
@@ -43,7 +44,7 @@ struct job {
 	char from[IP_ENDPOINT_TEXT_BYTES];
 	char share[AUDIT_SHARE_BYTES];
 	struct caller caller;
-	uint64_t entry; // 0: it is not of the log
+	uint64_t entry; // 0: the job does not come from the log
 	uint64_t version;
 	struct change_list before;
 	struct change_list after;
@@ -59,7 +60,7 @@ struct job {
 
 // ---- the thread ----
 
-// Peers choose some of these texts. What is not UTF-8 must not cost the record.
+// Makes a JSON string. Peers choose some of these texts, so invalid UTF-8 is repaired instead of losing the record.
 static json_t *make_text(const char *text)
 {
 	char plain[ERROR_TEXT_BYTES];
@@ -85,11 +86,11 @@ static void put_change(json_t *line, const struct change *before, const struct c
 	json_object_set_new(line, "after", object_json_make(after));
 }
 
-// For free; NULL: out of memory.
+// Formats one record. The caller frees the text with free. Returns nullptr if out of memory.
 static char *make_line(const struct job *j, uint32_t item)
 {
-	json_t *line = json_pack("{s:s, s:o, s:s, s:I}", "time", UTC_TEXT(j->time_ms), "who", make_text(j->who), "from",
-	                         j->from, "manager", (json_int_t)j->audit->manager);
+	json_auto_t *line = json_pack("{s:s, s:o, s:s, s:I}", "time", UTC_TEXT(j->time_ms), "who", make_text(j->who),
+	                              "from", j->from, "manager", (json_int_t)j->audit->manager);
 	if (j->entry != 0) {
 		json_object_set_new(line, "entry", json_integer((json_int_t)j->entry));
 		json_object_set_new(line, "item", json_integer(item));
@@ -107,9 +108,7 @@ static char *make_line(const struct job *j, uint32_t item)
 	}
 	if (j->caller.gateway[0] != '\0')
 		json_object_set_new(line, "caller", object_json_of_caller(&j->caller));
-	char *text = json_dumps(line, JSON_COMPACT | JSON_PRESERVE_ORDER);
-	json_decref(line);
-	return text;
+	return json_dumps(line, JSON_COMPACT | JSON_PRESERVE_ORDER);
 }
 
 static void write_item(struct job *j, struct audit_series *series, uint32_t item)
@@ -209,7 +208,7 @@ static void on_done(struct work *work)
 	end_if_idle(a);
 }
 
-static void submit(struct audit *a, struct job *j, void (*run)(struct work *w))
+static void submit_job(struct audit *a, struct job *j, void (*run)(struct work *w))
 {
 	j->audit = a;
 	j->run = run;
@@ -219,7 +218,8 @@ static void submit(struct audit *a, struct job *j, void (*run)(struct work *w))
 	workers_submit(a->workers, &j->work);
 }
 
-// NULL: the records are lost.
+// Creates a job that writes records. If the queue is full or memory is short, counts the records as lost and returns
+// nullptr.
 static struct job *create_writing(struct audit *a, const struct audit_author *author, uint32_t n_changes,
                                   uint32_t n_notes)
 {
@@ -246,12 +246,12 @@ static void set_note(struct note *note, const char *what, const char *object, co
 	text_format(note->text, sizeof note->text, "%s", text);
 }
 
-// A list has room for eight changes at least, and a restart may queue the whole log.
+// Takes the list over and shrinks it to fit. A list has room for at least eight changes, and a restart may queue the
+// whole log.
 static struct change_list move_changes(struct change_list *from)
 {
-	struct change_list list = *from;
+	struct change_list list = TAKE(*from);
 	struct change *fitted = memory_resize(list.items, list.n, sizeof *fitted);
-	*from = (struct change_list){};
 	return fitted != nullptr ? (struct change_list){ .n = list.n, .capacity = list.n, .items = fitted } : list;
 }
 
@@ -271,7 +271,7 @@ void audit_add_command(struct audit *a, const struct audit_author *author, uint6
 	j->after = move_changes(after);
 	for (uint32_t i = 0; i < notes->n; i++)
 		set_note(&j->notes[i], notes->items[i].what, notes->items[i].object, notes->items[i].cause);
-	submit(a, j, run_writing);
+	submit_job(a, j, run_writing);
 }
 
 void audit_add(struct audit *a, enum audit_series_kind series, const struct audit_author *author, const char *what,
@@ -282,14 +282,14 @@ void audit_add(struct audit *a, enum audit_series_kind series, const struct audi
 		return;
 	j->series = series;
 	set_note(j->notes, what, object, text);
-	submit(a, j, run_writing);
+	submit_job(a, j, run_writing);
 }
 
 void audit_prune(struct audit *a)
 {
 	struct job *j = memory_array(1, sizeof *j);
 	if (j != nullptr)
-		submit(a, j, run_pruning);
+		submit_job(a, j, run_pruning);
 }
 
 int audit_read(struct audit *a, const struct audit_page *request, audit_page_fn on_page, void *user)
@@ -301,7 +301,7 @@ int audit_read(struct audit *a, const struct audit_page *request, audit_page_fn 
 	j->page.lines = nullptr;
 	j->on_page = on_page;
 	j->user = user;
-	submit(a, j, run_reading);
+	submit_job(a, j, run_reading);
 	return 0;
 }
 

@@ -7,9 +7,10 @@
 #include "common/base/memory.h"
 #include "common/base/siphash.h"
 #include "common/base/sorted.h"
+#include "common/io/os/scoped.h"
 
-#define AUDIT_SHARE_PREFIX "of-" // of subdirectories: others may be an operator's copies
-#define MAIN_FILES 16 // that fill the room of a kind
+#define AUDIT_SHARE_PREFIX "of-" // starts a share's subdirectory; others may be an operator's copies
+#define MAIN_FILES 16 // this many files fill the space of one kind of series
 #define SHARE_FILES 256
 
 void audit_files_init(struct audit_files *f, const struct audit_config *config, const char *data_dir)
@@ -34,8 +35,8 @@ static bool is_later(struct audit_place a, struct audit_place b)
 	return a.entry != b.entry ? a.entry > b.entry : a.item > b.item;
 }
 
-// After a power cut each file may lack another tail. A share without lines may have lost them to the limits, or have them in the main series,
-// where version 0.2.0 writes them.
+// After a power cut, each file may have lost a different tail. A share without lines may have lost them to the limits,
+// or have them in the main series, where version 0.2.0 writes them.
 bool audit_files_has(const struct audit_files *f, const struct audit_share *share, struct audit_place place)
 {
 	return !is_later(place, share->last.entry != 0 || share->id == 0 ? share->last : f->last);
@@ -67,7 +68,7 @@ static int compare_id(const void *key, const void *item)
 	return (a > b) - (a < b);
 }
 
-// Two names with one hash have one share.
+// Two names with the same hash get the same share.
 struct audit_share *audit_files_share(struct audit_files *f, const char *name)
 {
 	static const uint8_t key[SIPHASH_KEY_BYTES];
@@ -94,16 +95,14 @@ int audit_files_open(struct audit_files *f, uint64_t now_s)
 {
 	if (f->is_open)
 		return 0;
-	bool ok = audit_files_share(f, "") != nullptr;
-	DIR *dir = opendir(f->dir);
-	const size_t n_prefix = strlen(AUDIT_SHARE_PREFIX);
-	for (const struct dirent *e; ok && dir != nullptr && (e = readdir(dir)) != nullptr;)
-		if (strncmp(e->d_name, AUDIT_SHARE_PREFIX, n_prefix) == 0)
-			ok = audit_files_share(f, e->d_name + n_prefix) != nullptr;
-	if (dir != nullptr)
-		closedir(dir);
-	if (!ok)
+	if (audit_files_share(f, "") == nullptr)
 		return ERR_NO_MEMORY;
+	SCOPED_PTR(closedir) DIR *dir = opendir(f->dir);
+	const size_t n_prefix = strlen(AUDIT_SHARE_PREFIX);
+	for (const struct dirent *e; dir != nullptr && (e = readdir(dir)) != nullptr;)
+		if (strncmp(e->d_name, AUDIT_SHARE_PREFIX, n_prefix) == 0 &&
+		    audit_files_share(f, e->d_name + n_prefix) == nullptr)
+			return ERR_NO_MEMORY;
 	f->is_open = true;
 	audit_files_prune(f, now_s);
 	return 0;

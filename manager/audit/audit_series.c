@@ -10,11 +10,12 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/os/scoped.h"
 #include "common/io/os/utc.h"
 #include "manager/audit/audit_key.h"
 
 #define DAY_S 86400u
-#define SCAN_BYTES (16u << 20) // that one page looks at, so that writing does not wait long
+#define SCAN_BYTES (16u << 20) // the most that one page scans, so that writing does not wait long
 #define WHO_START "\",\"who\":\""
 
 static const char *path_of(const struct audit_series *s, uint64_t number, char *buf)
@@ -31,7 +32,7 @@ static FILE *open_file(const struct audit_series *s, uint64_t number)
 
 static void find_files(struct audit_series *s)
 {
-	DIR *dir = opendir(s->dir);
+	SCOPED_PTR(closedir) DIR *dir = opendir(s->dir);
 	const size_t n = strlen(s->name);
 	s->first = s->last = 0;
 	if (dir == nullptr)
@@ -45,7 +46,6 @@ static void find_files(struct audit_series *s)
 		s->first = s->first == 0 || number < s->first ? number : s->first;
 		s->last = number > s->last ? number : s->last;
 	}
-	closedir(dir);
 }
 
 void audit_series_open(struct audit_series *s)
@@ -56,7 +56,7 @@ void audit_series_open(struct audit_series *s)
 	struct stat facts;
 	find_files(s);
 	s->last_bytes = 0;
-	FILE *file = s->last != 0 ? open_file(s, s->last) : nullptr;
+	SCOPED_PTR(fclose) FILE *file = s->last != 0 ? open_file(s, s->last) : nullptr;
 	if (file == nullptr)
 		return;
 	for (ssize_t n; (n = getline(&line, &size, file)) > 0 && line[n - 1] == '\n';)
@@ -67,7 +67,6 @@ void audit_series_open(struct audit_series *s)
 		s->last_day = is_whole ? (uint64_t)facts.st_mtime / DAY_S : 0; // else the next line begins a file
 	}
 	free(line);
-	fclose(file);
 }
 
 void audit_series_drop_first(struct audit_series *s)
@@ -151,7 +150,7 @@ bool audit_series_find_last(const struct audit_series *s, const char *text, char
 	size_t line_size = 0;
 	bool is_found = false;
 	for (uint64_t number = s->last; !is_found && number >= s->first && number > 0; number--) {
-		FILE *file = open_file(s, number);
+		SCOPED_PTR(fclose) FILE *file = open_file(s, number);
 		if (file == nullptr)
 			continue;
 		for (ssize_t n; (n = getline(&line, &line_size, file)) > 0;) {
@@ -159,7 +158,6 @@ bool audit_series_find_last(const struct audit_series *s, const char *text, char
 			if (strstr(line, text) != nullptr)
 				is_found = text_copy(buf, size, line);
 		}
-		fclose(file);
 	}
 	free(line);
 	return is_found;
@@ -190,7 +188,7 @@ static bool is_wanted(const struct reader *r, const char *line, size_t n)
 	return n_who == 0 || (strncmp(who, r->page->who, n_who) == 0 && (who[n_who] == '"' || who[n_who] == '/'));
 }
 
-// False: the page is full.
+// Copies the file's wanted lines into the page. Returns false if the page is full, or has scanned SCAN_BYTES.
 static bool read_file(struct reader *r, FILE *file)
 {
 	struct audit_page *page = r->page;
@@ -228,11 +226,10 @@ int audit_series_read(const struct audit_series *s, struct audit_page *page, siz
 	}
 	page->more = false;
 	for (; page->file != 0 && page->file <= s->last; page->file++, page->offset = 0) {
-		FILE *file = open_file(s, page->file);
+		SCOPED_PTR(fclose) FILE *file = open_file(s, page->file);
 		if (file == nullptr)
 			continue;
 		page->more = !read_file(&r, file);
-		fclose(file);
 		if (page->more)
 			break;
 	}

@@ -22,7 +22,7 @@ void line_sort_fini(struct line_sort *s)
 	*s = (struct line_sort){ .max_bytes = s->max_bytes };
 }
 
-static const char *directory(void)
+static const char *temporary_dir(void)
 {
 	const char *dir = getenv("TMPDIR");
 	return dir != nullptr && dir[0] != '\0' ? dir : "/var/tmp";
@@ -30,11 +30,11 @@ static const char *directory(void)
 
 static int report_file(struct error *err)
 {
-	return error_set(err, ERR_IO, "cannot sort in %s: %s; set TMPDIR to another directory", directory(),
+	return error_set(err, ERR_IO, "cannot sort in %s: %s; set TMPDIR to another directory", temporary_dir(),
 	                 strerror(errno));
 }
 
-static int advance(struct line_run *run, struct error *err)
+static int read_next_line(struct line_run *run, struct error *err)
 {
 	if (getdelim(&run->line, &run->size, '\0', run->file) > 0)
 		return 0;
@@ -67,7 +67,7 @@ int line_sort_drain(struct line_sort *s, void (*take)(const char *line, void *us
 			break;
 		take(least, user);
 		if (from != nullptr)
-			code = advance(from, err);
+			code = read_next_line(from, err);
 		else
 			next++;
 	}
@@ -78,7 +78,7 @@ int line_sort_drain(struct line_sort *s, void (*take)(const char *line, void *us
 static FILE *create_file(void)
 {
 	char path[PATH_MAX];
-	const int fd = text_format(path, sizeof path, "%s/ananta-XXXXXX", directory()) ? mkstemp(path) : -1;
+	const int fd = text_format(path, sizeof path, "%s/ananta-XXXXXX", temporary_dir()) ? mkstemp(path) : -1;
 	if (fd < 0)
 		return nullptr;
 	(void)unlink(path);
@@ -94,7 +94,7 @@ static void write_line(const char *line, void *file)
 }
 
 // Moves the lines in memory to a new run. When no run is free, all runs are merged into it.
-static int spill(struct line_sort *s, struct error *err)
+static int spill_to_file(struct line_sort *s, struct error *err)
 {
 	FILE *file = create_file();
 	if (file == nullptr) {
@@ -109,7 +109,7 @@ static int spill(struct line_sort *s, struct error *err)
 	struct line_run *run = &s->runs[s->n_runs++];
 	*run = (struct line_run){ .file = file };
 	TRY(line_sort_drain(&moved, write_line, file, err));
-	return ferror(file) || fseek(file, 0, SEEK_SET) != 0 ? report_file(err) : advance(run, err);
+	return ferror(file) || fseek(file, 0, SEEK_SET) != 0 ? report_file(err) : read_next_line(run, err);
 }
 
 int line_sort_add(struct line_sort *s, const char *key, const char *text, struct error *err)
@@ -124,5 +124,5 @@ int line_sort_add(struct line_sort *s, const char *key, const char *text, struct
 	(void)stpcpy(stpcpy(line, key), text);
 	lines[s->n++] = line;
 	s->n_bytes += size;
-	return s->n_bytes > s->max_bytes ? spill(s, err) : 0;
+	return s->n_bytes > s->max_bytes ? spill_to_file(s, err) : 0;
 }
