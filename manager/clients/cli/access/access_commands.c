@@ -1,6 +1,7 @@
 // anantactl access ..., gateway ... and console.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/utc.h"
 #include "common/tls/certificate.h"
 #include "common/tls/token_text.h"
@@ -11,7 +12,7 @@
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/shell/shared_rows.h"
 
-// Into CERTIFICATE_TIME_BYTES.
+// Formats the token's expiry. `buf` must have CERTIFICATE_TIME_BYTES.
 static const char *format_expiry(const json_t *token, char *buf)
 {
 	const char *text = json_get_text(token, "expires");
@@ -24,12 +25,12 @@ static const char *format_expiry(const json_t *token, char *buf)
 static enum status print_secret(struct cli *cli, const char *operand)
 {
 	char until[CERTIFICATE_TIME_BYTES];
-	json_t *made = nullptr;
+	json_auto_t *made = nullptr;
 	const enum status status = cli_perform(cli, cli->command->operation, &made);
 	if (made == nullptr)
 		return status;
 	if (cli->options->is_json) {
-		cli_print_json(made);
+		cli_print_json(TAKE(made));
 		return STATUS_DONE;
 	}
 	print_warnings(json_object_get(made, "warnings"));
@@ -37,40 +38,39 @@ static enum status print_secret(struct cli *cli, const char *operand)
 	        json_get_flag(made, "read_only") ? "reads" : "acts", json_get_text(made, "who"),
 	        format_expiry(made, until));
 	puts(json_get_text(made, "token"));
-	json_decref(made);
 	return STATUS_DONE;
 }
 
-// Sessions have the name of their token, and do not count. The text may be a mistyped secret, so no error quotes it.
+// Sessions have the name of their token, and do not count. The name may be a mistyped secret, so no error quotes it.
 static enum status find_by_name(struct cli *cli, const char *name, char ret_id[ACCESS_ID_BYTES])
 {
-	json_t *page = nullptr;
+	json_auto_t *page = nullptr;
 	uint32_t n = 0;
 	const enum status status = cli_call(cli, "access.list", json_pack("{s:o}", "name", cli_word(name)), &page);
+	if (status != STATUS_DONE)
+		return status;
 	const json_t *items = json_object_get(page, "items");
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		const json_t *t = json_array_get(items, i);
 		if (strcmp(json_get_text(t, "kind"), access_kind_name(ACCESS_TOKEN)) == 0)
 			n += text_copy(ret_id, ACCESS_ID_BYTES, json_get_text(t, "id"));
 	}
-	json_decref(page);
-	if (status != STATUS_DONE || n == 1)
-		return status;
+	if (n == 1)
+		return STATUS_DONE;
 	cli_complain("%s this name; give an ID from `anantactl access list`",
 	             n == 0 ? "no token has" : "several tokens have");
 	return STATUS_REFUSED;
 }
 
-// The secret of a rotation holds the ID in another way than a token's first secret, and looks the same.
+// A rotated secret looks like a token's first secret, but encodes the ID differently, so this tries both encodings.
 static enum status find_by_secret(struct cli *cli, const char *secret, char ret_id[ACCESS_ID_BYTES])
 {
 	struct api_call lookup;
-	json_t *token = nullptr;
+	json_auto_t *token = nullptr;
 	enum status status = cli_try(cli, "access.show", json_pack("{s:s}", "id", access_secret_rotated_id(secret, ret_id)),
 	                             &lookup, &token);
 	if (token == nullptr)
 		access_secret_id(secret, ret_id);
-	json_decref(token);
 	return status;
 }
 
@@ -88,23 +88,27 @@ static enum status rotate_token(struct cli *cli, const char *operand)
 {
 	char id[ACCESS_ID_BYTES] = "";
 	const enum status status = find_token(cli, operand, id);
+	if (status != STATUS_DONE)
+		return status;
 	json_object_set_new(cli->args, "id", json_string(id));
-	return status != STATUS_DONE ? status : print_secret(cli, nullptr);
+	return print_secret(cli, nullptr);
 }
 
 static enum status revoke_token(struct cli *cli, const char *operand)
 {
 	char id[ACCESS_ID_BYTES] = "";
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
 	enum status status = find_token(cli, operand, id);
+	if (status != STATUS_DONE)
+		return status;
 	json_object_set_new(cli->args, "id", json_string(id));
-	if (status == STATUS_DONE)
-		status = cli_perform(cli, cli->command->operation, &result);
-	if (result != nullptr && cli->options->is_json)
-		cli_print_json(json_incref(result));
-	else if (result != nullptr)
+	status = cli_perform(cli, cli->command->operation, &result);
+	if (result == nullptr)
+		return status;
+	if (cli->options->is_json)
+		cli_print_json(TAKE(result));
+	else
 		printf("token %s revoked (version %llu)\n", id, (unsigned long long)json_get_number(result, "version"));
-	json_decref(result);
 	return status;
 }
 
@@ -119,7 +123,7 @@ static enum status read_url(const struct cli *cli, char ret_url[GATEWAY_URL_BYTE
 	return STATUS_USAGE;
 }
 
-// Without --url it removes the gateway.
+// Stores the gateway's URL, or removes the gateway if --url is not given.
 static enum status change_gateway(struct cli *cli, const char *name)
 {
 	struct http_gateway g = {};
@@ -132,20 +136,20 @@ static enum status change_gateway(struct cli *cli, const char *name)
 	struct change c = { .key = object_key_of(OBJECT_GATEWAY, &g),
 		                .is_delete = !options_has(cli->options, "--url"),
 		                .gateway = &g };
-	enum status status = c.is_delete ? STATUS_DONE : read_url(cli, g.url);
-	if (status == STATUS_DONE)
-		status = schema_submit(cli, &(struct change_list){ 1, 1, &c }, &version, &is_unchanged);
+	if (!c.is_delete && read_url(cli, g.url) != STATUS_DONE)
+		return STATUS_USAGE;
+	const enum status status = schema_submit(cli, &(struct change_list){ 1, 1, &c }, &version, &is_unchanged);
+	if (status != STATUS_DONE)
+		return status;
 	const char *done = c.is_delete ? "removed" : "set";
-	return status != STATUS_DONE
-	           ? status
-	           : report_change(cli, "gateway", name, is_unchanged ? "unchanged" : done, version, nullptr);
+	return report_change(cli, "gateway", name, is_unchanged ? "unchanged" : done, version, nullptr);
 }
 
 // ---- the console ----
 
 #define GATEWAYS_RETURN_MS 10000
 
-// Returns the number of gateways if none is connected.
+// Returns the index of the first connected gateway, or the number of gateways if none is connected.
 static size_t find_connected(const json_t *items)
 {
 	size_t i = 0;
@@ -154,7 +158,8 @@ static size_t find_connected(const json_t *items)
 	return i;
 }
 
-// Gateways need a moment to find a new leader. Until one has, a link could name the gateway of a lost server.
+// Gateways need a moment to find a new leader. Until a gateway has connected, a link could name the gateway of a lost
+// server.
 static enum status list_when_settled(struct cli *cli, json_t **ret_page)
 {
 	struct polling polling = polling_begin(50, 250, GATEWAYS_RETURN_MS);
@@ -170,7 +175,7 @@ static enum status list_when_settled(struct cli *cli, json_t **ret_page)
 
 static enum status find_url(struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
 {
-	json_t *page = nullptr;
+	json_auto_t *page = nullptr;
 	const enum status status = list_when_settled(cli, &page);
 	if (status != STATUS_DONE)
 		return status;
@@ -183,7 +188,6 @@ static enum status find_url(struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
 	else if (i == n)
 		cli_complain("warning: no gateway is connected to the leader; see `anantactl gateway list`");
 	text_copy(ret_url, GATEWAY_URL_BYTES, json_get_text(json_array_get(items, i < n ? i : 0), "url"));
-	json_decref(page);
 	return n > 0 ? STATUS_DONE : STATUS_REFUSED;
 }
 
@@ -192,23 +196,24 @@ static enum status print_link(struct cli *cli, const char *operand)
 {
 	char url[GATEWAY_URL_BYTES];
 	char until[CERTIFICATE_TIME_BYTES];
-	json_t *made = nullptr;
+	json_auto_t *made = nullptr;
 	enum status status = options_has(cli->options, "--url") ? read_url(cli, url) : find_url(cli, url);
-	if (status == STATUS_DONE)
-		status = cli_perform(cli, cli->command->operation, &made);
+	if (status != STATUS_DONE)
+		return status;
+
+	status = cli_perform(cli, cli->command->operation, &made);
 	if (made == nullptr)
 		return status;
 	json_object_update_new(made,
 	                       json_pack("{s:s, s:s++}", "url", url, "link", url, "/#code=", json_get_text(made, "code")));
 	if (cli->options->is_json) {
-		cli_print_json(made);
+		cli_print_json(TAKE(made));
 		return STATUS_DONE;
 	}
 	print_warnings(json_object_get(made, "warnings"));
 	fprintf(stderr, "This link signs in as %s. It works once, until %s:\n", json_get_text(made, "who"),
 	        format_expiry(made, until));
 	puts(json_get_text(made, "link"));
-	json_decref(made);
 	return STATUS_DONE;
 }
 

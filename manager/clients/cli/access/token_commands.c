@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/utc.h"
 #include "common/tls/certificate.h"
 #include "manager/clients/cli/shell/change_report.h"
@@ -13,9 +14,8 @@ int token_read_limits(const struct options *o, struct token *t, struct error *er
 {
 	uint64_t ttl_s = t->ttl_s;
 	uint64_t max_uses = t->max_uses;
-	if (options_get_number(o, "--ttl", 1, TOKEN_TTL_MAX_S, &ttl_s, err) != 0 ||
-	    options_get_number(o, "--uses", 1, LIMIT_TOKEN_USES, &max_uses, err) != 0)
-		return ERR_INVALID;
+	TRY(options_get_number(o, "--ttl", 1, TOKEN_TTL_MAX_S, &ttl_s, err));
+	TRY(options_get_number(o, "--uses", 1, LIMIT_TOKEN_USES, &max_uses, err));
 	t->ttl_s = (uint32_t)ttl_s;
 	t->max_uses = (uint32_t)max_uses;
 	return 0;
@@ -81,8 +81,9 @@ static enum status create_token(struct cli *cli, const char *operand)
 	struct token token;
 	json_t *invitation = nullptr;
 	enum status status = token_read_options(cli, &token);
-	if (status == STATUS_DONE)
-		status = cli_perform(cli, "token.create", &invitation);
+	if (status != STATUS_DONE)
+		return status;
+	status = cli_perform(cli, "token.create", &invitation);
 	if (invitation != nullptr)
 		token_print_invitation(cli, invitation);
 	return status;

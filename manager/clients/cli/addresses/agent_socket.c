@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/api/facts/host_nodes.h"
 
 static enum status check_options(const struct options *o, const char *socket)
@@ -23,7 +24,7 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 	const char *socket = options_get(cli->options, "--agent-socket");
 	const struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = { a->n, a->n, a->changes } };
 	struct change *c = &a->changes[0];
-	struct message reply = {};
+	SCOPED(message_fini) struct message reply = {};
 	if (check_options(cli->options, socket) != STATUS_DONE)
 		return STATUS_USAGE;
 	c->dip.move.may_defer = options_has(cli->options, "--may-defer");
@@ -31,38 +32,32 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 	c->dip.move.frees_address = options_has(cli->options, "--free");
 	if (client_ask(nullptr, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return STATUS_DONE;
-	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
-	const char *host = json_get_text(args, "host");
-	if (!is_done)
+	if (reply.type != MESSAGE_COMMAND_REPLY) {
 		cli_complain("agent at %s: gave an invalid answer", socket);
-	else if (change_names_network(c))
+		return STATUS_UNREACHABLE;
+	}
+	if (change_names_network(c)) {
 		*ret_result = attachment_make_member(args, reply.members);
-	else
-		*ret_result = json_pack("{s:o}", "dip", json_from_addr(&c->key.addr));
-	if (is_done && change_names_network(c))
 		attachment_warn_of_name(a, json_get_text(args, "network"), *ret_result);
-	if (is_done)
-		json_object_update_new(*ret_result, json_pack("{s:s, s:I}", "host", host[0] != '\0' ? host : ".", "version",
-		                                              (json_int_t)reply.version));
-	if (is_done && reply.is_unchanged)
+	} else {
+		*ret_result = json_pack("{s:o}", "dip", json_from_addr(&c->key.addr));
+	}
+	const char *host = json_get_text(args, "host");
+	json_object_update_new(*ret_result, json_pack("{s:s, s:I}", "host", host[0] != '\0' ? host : ".", "version",
+	                                              (json_int_t)reply.version));
+	if (reply.is_unchanged)
 		json_object_set_new(*ret_result, "result", json_string("unchanged"));
-	message_fini(&reply);
-	return is_done ? STATUS_DONE : STATUS_UNREACHABLE;
+	return STATUS_DONE;
 }
 
 int agent_socket_ask_ready(const struct cli *cli, const char *interface, uint64_t version, struct error *err)
 {
 	struct message request = { .type = MESSAGE_STATUS_REQUEST };
-	struct message reply = {};
+	SCOPED(message_fini) struct message reply = {};
 	text_copy(request.interface, sizeof request.interface, interface);
-	int code = client_ask(nullptr, options_get(cli->options, "--agent-socket"), cli->options->timeout_ms, &request,
-	                      &reply, err);
-	if (code != 0)
-		return code;
+	TRY(client_ask(nullptr, options_get(cli->options, "--agent-socket"), cli->options->timeout_ms, &request, &reply,
+	               err));
 	const char *blocker =
 		node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : nullptr, version);
-	if (blocker != nullptr)
-		code = error_set(err, ERR_UNAVAILABLE, "%s", blocker);
-	message_fini(&reply);
-	return code;
+	return blocker == nullptr ? 0 : error_set(err, ERR_UNAVAILABLE, "%s", blocker);
 }

@@ -1,6 +1,7 @@
 // anantactl dip ...
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/cli/addresses/drain_commands.h"
 #include "manager/clients/cli/addresses/node_call.h"
@@ -46,7 +47,7 @@ static enum status list_dips(struct cli *cli, const char *operand)
 
 static enum status show_dip(struct cli *cli, const char *operand)
 {
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
 	const enum status status = cli_perform(cli, "address.show", &result);
 	if (status != STATUS_DONE)
 		return status;
@@ -54,10 +55,9 @@ static enum status show_dip(struct cli *cli, const char *operand)
 		json_object_del(result, "state");
 	node_keep_fields(result, "dip vm host state between claimed_by tenant groups egress_pps egress_bps refused");
 	if (cli->options->is_json)
-		cli_print_json(json_incref(result));
+		cli_print_json(TAKE(result));
 	else
 		dip_view_print(result);
-	json_decref(result);
 	return STATUS_DONE;
 }
 

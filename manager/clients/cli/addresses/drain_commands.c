@@ -31,8 +31,8 @@ static void print_if_new(const struct cli *cli, const char *line, char shown[LIN
 	(void)fflush(stdout);
 }
 
-// Frees the result.
-static void finish(const struct cli *cli, bool is_shown, json_t *result)
+// Prints the result if the output is JSON and `is_shown` is set. Frees the result in any case.
+static void print_final_json(const struct cli *cli, bool is_shown, json_t *result)
 {
 	if (cli->options->is_json && is_shown)
 		cli_print_json(result);
@@ -92,20 +92,18 @@ static enum status report_mux_timeout(const struct cli *cli, const json_t *repor
 	return STATUS_UNREACHABLE;
 }
 
-// A mux that does not answer is asked again: only it knows whether packets come.
+// Keeps asking a mux that does not answer, because only the mux knows whether packets still arrive.
 static enum status wait_for_mux(struct cli *cli, const char *name, json_t *report)
 {
 	struct mux_sample last = {};
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, MUX_PAUSE_MS, cli->options->wait_ms);
 	json_object_update_new(report, json_pack("{s:s, s:s, s:n}", "end", "timeout", "state", "", "packets_per_s"));
 	do {
-		json_t *progress = node_poll(
+		json_auto_t *progress = node_poll(
 			cli, "mux.progress", json_pack("{s:s, s:O}", "name", name, "version", json_object_get(report, "version")));
-		const bool is_undrained = progress != nullptr && !json_get_flag(progress, "drained");
-		if (json_get_flag(progress, "drained"))
+		if (json_get_flag(progress, "drained")) {
 			take_sample(cli, progress, &last, report);
-		json_decref(progress);
-		if (is_undrained) {
+		} else if (progress != nullptr) {
 			cli_complain("mux drain: %s is no longer drained", name);
 			return STATUS_REFUSED;
 		}
@@ -124,13 +122,13 @@ enum status drain_mux(struct cli *cli, const char *name)
 		print_warnings(json_object_get(result, "warnings"));
 	if (options_has(cli->options, "--wait"))
 		status = wait_for_mux(cli, name, result);
-	finish(cli, status != STATUS_REFUSED, result);
+	print_final_json(cli, status != STATUS_REFUSED, result);
 	return status;
 }
 
 // ---- DIPs ----
 
-// "10.1.1.11", or "10.1.1.11 of 203.0.113.10".
+// Formats the drained DIP as "10.1.1.11" or "10.1.1.11 of 203.0.113.10".
 static const char *format_target(const json_t *drain, char buf[LINE_BYTES])
 {
 	text_format(buf, LINE_BYTES, "%s%s%s", member_name_of_field(drain, "dip"),
@@ -144,20 +142,19 @@ static const char *format_left(const json_t *drain, const char *unknown, char bu
 	return json_given(drain, "left") != nullptr ? buf : unknown;
 }
 
-// Sets "end" and "left". A DIP that has left `host` (NULL: any) has no connections there. False: the drain was taken back.
+// Sets "end" and "left" in `drain`. If `host` is not NULL, a DIP that has left that host counts as having no
+// connections. Returns false if the drain was taken back.
 static bool poll_dip(struct cli *cli, const char *host, json_t *drain)
 {
 	json_t *args = json_copy(drain);
 	node_keep_fields(args, "dip vip version");
-	json_t *progress = node_poll(cli, "address.progress", args);
+	json_auto_t *progress = node_poll(cli, "address.progress", args);
 	if (progress != nullptr && host != nullptr && strcmp(json_get_text(progress, "host"), host) != 0)
 		json_object_update_new(progress, json_pack("{s:b, s:s, s:i}", "drained", true, "end", "empty", "left", 0));
 	json_object_set_new(
 		drain, "end", json_string(json_given(progress, "end") != nullptr ? json_get_text(progress, "end") : "timeout"));
 	json_object_set_new(drain, "left", json_pack("O?", json_object_get(progress, "left")));
-	const bool holds = progress == nullptr || json_get_flag(progress, "drained");
-	json_decref(progress);
-	return holds;
+	return progress == nullptr || json_get_flag(progress, "drained");
 }
 
 // `drain` has "dip", "vip" and "version". The time of --wait counts from `began_ms`.
@@ -182,20 +179,21 @@ static enum status wait_for_dip(struct cli *cli, const char *host, uint64_t bega
 static enum status check_can_wait(struct cli *cli)
 {
 	struct api_call call;
-	json_t *progress = nullptr;
+	json_auto_t *progress = nullptr;
 	json_t *args = json_copy(cli->args);
 	node_keep_fields(args, "dip vip");
-	enum status status = cli_try(cli, "address.progress", args, &call, &progress);
-	if (status == STATUS_DONE && call.err.code != 0 && call.err.code != ERR_NOT_FOUND)
-		status = cli_report_argument(cli, &call.err);
+	const enum status status = cli_try(cli, "address.progress", args, &call, &progress);
+	if (status != STATUS_DONE)
+		return status;
+	if (call.err.code != 0 && call.err.code != ERR_NOT_FOUND)
+		return cli_report_argument(cli, &call.err);
 	if (json_given(progress, "other_vip") != nullptr) {
 		cli_complain("dip drain: --wait would wait for the connections of %s, too, which keeps giving %s new ones; "
 		             "leave out --wait, or --vip",
 		             member_name_of_field(progress, "other_vip"), member_name_of_field(progress, "dip"));
-		status = STATUS_REFUSED;
+		return STATUS_REFUSED;
 	}
-	json_decref(progress);
-	return status;
+	return STATUS_DONE;
 }
 
 static enum status wait_and_report(struct cli *cli, json_t *drain)
@@ -217,14 +215,15 @@ enum status drain_dip(struct cli *cli, const char *operand)
 	const bool waits = options_has(cli->options, "--wait");
 	json_t *result = nullptr;
 	enum status status = waits && options_has(cli->options, "--vip") ? check_can_wait(cli) : STATUS_DONE;
-	if (status == STATUS_DONE)
-		status = cli_perform(cli, "address.drain", &result);
+	if (status != STATUS_DONE)
+		return status;
+	status = cli_perform(cli, "address.drain", &result);
 	if (result == nullptr)
 		return status;
 	print_change(cli, "dip", "drained", result);
 	if (waits)
 		status = wait_and_report(cli, result);
-	finish(cli, status != STATUS_REFUSED, result);
+	print_final_json(cli, status != STATUS_REFUSED, result);
 	return status;
 }
 
@@ -245,21 +244,21 @@ static enum status wait_for_dips(struct cli *cli, const char *host, json_t *repo
 {
 	const uint64_t began_ms = clock_ms(CLOCK_MONOTONIC);
 	const json_t *dips = json_object_get(report, "draining");
-	enum status status = STATUS_DONE;
 	json_object_set_new(report, "end", json_string("empty"));
-	for (size_t i = 0; status == STATUS_DONE && i < json_array_size(dips) && !has_end(report, "timeout"); i++) {
-		json_t *drain =
+	for (size_t i = 0; i < json_array_size(dips) && !has_end(report, "timeout"); i++) {
+		json_auto_t *drain =
 			json_pack("{s:O, s:O}", "dip", json_array_get(dips, i), "version", json_object_get(report, "version"));
 		if (!cli->options->is_json)
 			printf("waiting for %s\n", member_name_of_field(drain, "dip"));
-		status = wait_for_dip(cli, host, began_ms, drain);
-		if (status != STATUS_DONE)
+		const enum status status = wait_for_dip(cli, host, began_ms, drain);
+		if (status != STATUS_DONE) {
 			json_object_del(report, "end");
-		else if (!has_end(drain, "empty"))
+			return status;
+		}
+		if (!has_end(drain, "empty"))
 			json_object_set(report, "end", json_object_get(drain, "end"));
-		json_decref(drain);
 	}
-	return status;
+	return STATUS_DONE;
 }
 
 static enum status wait_for_host(struct cli *cli, const char *host, json_t *report)
@@ -293,7 +292,7 @@ enum status drain_host(struct cli *cli, const char *host)
 	if (options_has(cli->options, "--wait"))
 		status = wait_for_host(cli, host, result);
 	node_keep_fields(result, "host result unchanged version serving end");
-	finish(cli, true, result);
+	print_final_json(cli, true, result);
 	return status;
 }
 
@@ -343,6 +342,6 @@ enum status evacuate_host(struct cli *cli, const char *host)
 	if (json_array_size(json_object_get(left, "forwards_for")) > 0)
 		print_names(cli, "keep it running until their DIPs are routed elsewhere; it forwards for",
 		            json_object_get(left, "forwards_for"));
-	finish(cli, true, left);
+	print_final_json(cli, true, left);
 	return status;
 }

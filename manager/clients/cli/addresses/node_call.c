@@ -13,7 +13,7 @@ json_t *node_poll(struct cli *cli, const char *operation, json_t *args)
 
 void node_keep_fields(json_t *result, const char *fields)
 {
-	json_t *all = json_copy(result);
+	json_auto_t *all = json_copy(result);
 	json_object_clear(result);
 	for (; *fields != '\0'; fields += strspn(fields, " ")) {
 		char field[NAME_BYTES];
@@ -21,7 +21,6 @@ void node_keep_fields(json_t *result, const char *fields)
 		json_object_set(result, field, json_object_get(all, field));
 		fields += strlen(field);
 	}
-	json_decref(all);
 }
 
 void node_print_warnings(json_t *result)

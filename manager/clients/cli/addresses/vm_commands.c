@@ -36,7 +36,7 @@ static enum status put_name(json_t *args, const char *name, const char *what, co
 	return STATUS_USAGE;
 }
 
-// An agent knows its own name: "." stands for it.
+// An agent knows its own name, so with --agent-socket the host may be ".".
 static enum status put_host(const struct options *o, const char *host, json_t *args)
 {
 	const bool is_own = strcmp(host, ".") == 0 && options_has(o, "--agent-socket");
@@ -90,9 +90,10 @@ static enum status put_network(struct cli *cli, json_t *args)
 	if (address != nullptr)
 		json_object_set_new(args, "address", json_from_addr(&addr));
 	const enum status status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
-	if (status == STATUS_DONE)
-		json_object_update_new(args, json_pack("{s:s, s:s}", "network", n.name, "tenant", n.tenant));
-	return status;
+	if (status != STATUS_DONE)
+		return status;
+	json_object_update_new(args, json_pack("{s:s, s:s}", "network", n.name, "tenant", n.tenant));
+	return STATUS_DONE;
 }
 
 static enum status put_options(const struct cli *cli, enum move_step step, json_t *args)
@@ -115,7 +116,7 @@ static enum status put_options(const struct cli *cli, enum move_step step, json_
 
 // ---- attaching and detaching ----
 
-// "vm db1 attached on host host1 with 10.0.0.2 and fd12::2"
+// Prints a text like "vm db1 attached on host host1 with 10.0.0.2 and fd12::2".
 static void print_member(const json_t *result)
 {
 	const json_t *addresses = json_object_get(result, "addresses");
@@ -140,7 +141,7 @@ static void print_result(const char *what, const json_t *result)
 }
 
 // Frees the result.
-static enum status report(struct cli *cli, const char *what, json_t *result)
+static enum status report_attachment(struct cli *cli, const char *what, json_t *result)
 {
 	print_warnings(json_object_get(result, "warnings"));
 	change_report_name_state(cli, what, result);
@@ -153,21 +154,21 @@ static enum status report(struct cli *cli, const char *what, json_t *result)
 	if (!options_has(cli->options, "--agent-socket"))
 		return change_report_end(cli, result);
 	if (cli->options->is_json)
-		cli_print_json(json_incref(result));
-	json_decref(result);
+		cli_print_json(result);
+	else
+		json_decref(result);
 	return STATUS_DONE;
 }
 
 static int ask_ready(struct cli *cli, const json_t *args, uint64_t version, struct error *err)
 {
 	struct api_call call;
-	json_t *move = nullptr;
+	json_auto_t *move = nullptr;
 	if (options_has(cli->options, "--agent-socket"))
 		return agent_socket_ask_ready(cli, json_get_text(args, "interface"), version, err);
 	json_t *which = json_pack("{s:s, s:I}", "dip", json_get_text(args, "dip"), "version", (json_int_t)version);
 	if (cli_try(cli, "move.show", which, &call, &move) == STATUS_DONE && json_given(move, "obstacle") != nullptr)
 		error_set(&call.err, ERR_UNAVAILABLE, "%s", json_get_text(move, "obstacle"));
-	json_decref(move);
 	*err = call.err;
 	return err->code;
 }
@@ -222,14 +223,19 @@ static enum status take_step(struct cli *cli, enum move_step step, const char *h
 {
 	json_t *args = cli->args;
 	json_t *result = nullptr;
-	enum status status = STATUS_USAGE;
-	if (check_address_options(cli->options, step) == STATUS_DONE && put_host(cli->options, host, args) == STATUS_DONE &&
-	    put_name(args, "vm", steps[step].vm, vm) == STATUS_DONE)
-		status = put_options(cli, step, args);
-	if (status == STATUS_DONE && options_has(cli->options, "--network"))
-		status = put_network(cli, args);
-	if (status == STATUS_DONE)
-		status = send_step(cli, step, args, &result);
+	if (check_address_options(cli->options, step) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (put_host(cli->options, host, args) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (put_name(args, "vm", steps[step].vm, vm) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (put_options(cli, step, args) != STATUS_DONE)
+		return STATUS_USAGE;
+	enum status status = options_has(cli->options, "--network") ? put_network(cli, args) : STATUS_DONE;
+	if (status != STATUS_DONE)
+		return status;
+
+	status = send_step(cli, step, args, &result);
 	if (result == nullptr)
 		return status;
 	const uint64_t version = json_get_number(result, "version");
@@ -238,7 +244,7 @@ static enum status take_step(struct cli *cli, enum move_step step, const char *h
 		json_object_set_new(
 			args, "dip",
 			json_sprintf("%s%%%s@%s", address, json_get_text(args, "network"), json_get_text(args, "tenant")));
-	status = report(cli, steps[step].what, result);
+	status = report_attachment(cli, steps[step].what, result);
 	if (status == STATUS_DONE && step == MOVE_PREPARE && options_has(cli->options, "--wait"))
 		status = wait_until_ready(cli, args, version);
 	return status;
@@ -277,28 +283,20 @@ enum status detach_vm(struct cli *cli, const char *host)
 	json_t *args = cli->args;
 	struct error refusal = {};
 	json_t *result = nullptr;
-	enum status status = put_host(cli->options, host, args);
+	if (put_host(cli->options, host, args) != STATUS_DONE)
+		return STATUS_USAGE;
 	struct attachment delete = {
 		1, { { .key = { .kind = OBJECT_DIP, .addr = json_get_addr(args, "dip") }, .is_delete = true } }
 	};
-	if (status == STATUS_DONE)
-		status = options_has(cli->options, "--agent-socket") ? agent_socket_send(cli, args, &delete, &result, &refusal)
-		                                                     : cli_perform(cli, "address.delete", &result);
+	enum status status = options_has(cli->options, "--agent-socket")
+	                         ? agent_socket_send(cli, args, &delete, &result, &refusal)
+	                         : cli_perform(cli, "address.delete", &result);
 	if (refusal.code != 0)
 		status = report_agent_failure(cli, &refusal);
 	if (result == nullptr)
 		return status;
 	node_print_warnings(result);
-	return report(cli, "detached from", result);
-}
-
-static enum status put_moved_network(struct cli *cli, json_t *args)
-{
-	struct network_name n;
-	const enum status status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
-	if (status == STATUS_DONE)
-		json_object_set_new(args, "network", json_sprintf("%s@%s", n.name, n.tenant));
-	return status;
+	return report_attachment(cli, "detached from", result);
 }
 
 static enum status move_vm(struct cli *cli, const char *vm)
@@ -306,10 +304,16 @@ static enum status move_vm(struct cli *cli, const char *vm)
 	struct api_call call;
 	json_t *result = nullptr;
 	enum status status = put_interface(cli->options, "vm move", cli->args);
-	if (status == STATUS_DONE && options_has(cli->options, "--network"))
-		status = put_moved_network(cli, cli->args);
-	if (status == STATUS_DONE)
-		status = cli_try(cli, "move.cold", json_copy(cli->args), &call, &result);
+	if (status != STATUS_DONE)
+		return status;
+	if (options_has(cli->options, "--network")) {
+		struct network_name n;
+		status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
+		if (status != STATUS_DONE)
+			return status;
+		json_object_set_new(cli->args, "network", json_sprintf("%s@%s", n.name, n.tenant));
+	}
+	status = cli_try(cli, "move.cold", json_copy(cli->args), &call, &result);
 	if (status != STATUS_DONE)
 		return status;
 	if (strcmp(call.err.field, "vm") == 0)
@@ -348,18 +352,17 @@ static void add_address_to_vm(json_t *address, void *user)
 
 static enum status list_vms(struct cli *cli, const char *operand)
 {
-	json_t *by_key = json_object();
+	json_auto_t *by_key = json_object();
 	json_t *filters = json_pack("{s:o, s:o}", "tenant", cli_word(options_get(cli->options, "--tenant")), "host",
 	                            cli_word(options_get(cli->options, "--host")));
 	const enum status status = cli_walk(cli, "address.list", filters, add_address_to_vm, by_key);
+	if (status != STATUS_DONE)
+		return status;
 	json_t *vms = json_array();
 	for (void *at = json_object_iter(by_key); at != nullptr; at = json_object_iter_next(by_key, at))
 		json_array_append(vms, json_object_iter_value(at));
-	if (status == STATUS_DONE)
-		cli_print_rows(cli, "VM TENANT HOST ADDRESSES STATE", json_incref(vms));
-	json_decref(vms);
-	json_decref(by_key);
-	return status;
+	cli_print_rows(cli, "VM TENANT HOST ADDRESSES STATE", vms);
+	return STATUS_DONE;
 }
 
 // clang-format off

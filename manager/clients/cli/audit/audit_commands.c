@@ -1,8 +1,10 @@
-// anantactl audit. It sorts one walk over the managers' records, because each page of audit.list would make them read their files again.
+// anantactl audit. It walks over the managers' records once and sorts them, because each page of audit.list would make
+// the managers read their files again.
 #include <string.h>
 
 #include "common/base/check.h"
 #include "common/base/prose.h"
+#include "common/io/os/scoped.h"
 #include "common/io/os/utc.h"
 #include "common/tls/person.h"
 #include "manager/clients/api/audit/audit_walk.h"
@@ -23,16 +25,23 @@ struct records {
 	struct table *table; // NULL: they are printed as JSON
 	uint64_t n_taken;
 	uint32_t n_printed;
-	char last_place[PLACE_CHARS]; // of the last one that was printed
+	char last_place[PLACE_CHARS]; // of the last printed record
 	struct error err;
 };
+
+static void records_fini(struct records *all)
+{
+	if (all->table != nullptr)
+		table_destroy(all->table);
+	line_sort_fini(&all->sorted);
+}
 
 // ---- rows ----
 
 static void append_difference(char *buf, const char *key, const json_t *before, const json_t *after)
 {
-	char *old = before != nullptr ? json_dumps(before, JSON_COMPACT | JSON_ENCODE_ANY) : nullptr;
-	char *new = after != nullptr ? json_dumps(after, JSON_COMPACT | JSON_ENCODE_ANY) : nullptr;
+	SCOPED_PTR(free) char *old = before != nullptr ? json_dumps(before, JSON_COMPACT | JSON_ENCODE_ANY) : nullptr;
+	SCOPED_PTR(free) char *new = after != nullptr ? json_dumps(after, JSON_COMPACT | JSON_ENCODE_ANY) : nullptr;
 	const bool is_short = (old != nullptr ? strlen(old) : 0) + (new != nullptr ? strlen(new) : 0) <= DETAIL_BYTES / 3;
 	const char *comma = buf[0] != '\0' ? ", " : "";
 	if (!is_short)
@@ -41,11 +50,9 @@ static void append_difference(char *buf, const char *key, const json_t *before, 
 		prose_append(buf, DETAIL_BYTES, "%s%s %s", comma, key, new != nullptr ? new : "");
 	else
 		prose_append(buf, DETAIL_BYTES, "%s%s %s -> %s", comma, key, old, new != nullptr ? new : "none");
-	free(old);
-	free(new);
 }
 
-// The fields that differ; with their values where those are short.
+// Lists the fields that the change has altered, with their values if those are short.
 static const char *format_detail(const json_t *record, char *buf)
 {
 	json_t *before = json_object_get(record, "before");
@@ -96,7 +103,7 @@ static void add_row(struct table *t, json_t *record)
 
 // ---- collecting ----
 
-static int take(const char *place, const char *line, json_t *record, void *user, struct error *err)
+static int take_record(const char *place, const char *line, json_t *record, void *user, struct error *err)
 {
 	struct records *all = user;
 	char key[KEY_CHARS + 1];
@@ -114,8 +121,8 @@ static enum status report_sorting(const struct records *all)
 	return STATUS_USAGE;
 }
 
-// Done when any has answered; the others are named.
-static enum status collect(struct cli *cli, struct audit_walk *walk, struct records *all)
+// Succeeds if at least one manager has answered, and warns of the others.
+static enum status collect_records(struct cli *cli, struct audit_walk *walk, struct records *all)
 {
 	const enum status status = cli_read_managers(cli);
 	if (status != STATUS_DONE)
@@ -142,18 +149,17 @@ static void print_line(const char *line, void *user)
 	if (audit_key_is_of_change(line) && memcmp(line, all->last_place, PLACE_CHARS) == 0)
 		return;
 	memcpy(all->last_place, line, PLACE_CHARS);
-	json_t *record = json_loads(line + KEY_CHARS, 0, nullptr);
+	json_auto_t *record = json_loads(line + KEY_CHARS, 0, nullptr);
 	CHECK(record != nullptr); // it was read before
 	if (all->table == nullptr) {
-		cli_print_item(record, all->n_printed++, 0);
+		cli_print_item(TAKE(record), all->n_printed++, 0);
 		return;
 	}
 	add_row(all->table, record);
 	table_flush(all->table, stdout);
-	json_decref(record);
 }
 
-static enum status print(struct records *all)
+static enum status print_records(struct records *all)
 {
 	if (line_sort_drain(&all->sorted, print_line, all, &all->err) != 0)
 		return report_sorting(all);
@@ -170,8 +176,8 @@ static enum status print(struct records *all)
 
 static enum status show_audit(struct cli *cli, const char *operand)
 {
-	struct records all = { .sorted.max_bytes = SORT_BYTES };
-	struct audit_walk walk = { .take = take, .user = &all };
+	SCOPED(records_fini) struct records all = { .sorted.max_bytes = SORT_BYTES };
+	struct audit_walk walk = { .take = take_record, .user = &all };
 	if (audit_walk_select(&walk, cli->args, &all.err) != 0) {
 		cli_complain("--%s", all.err.text);
 		return STATUS_USAGE;
@@ -180,13 +186,8 @@ static enum status show_audit(struct cli *cli, const char *operand)
 		cli_complain("since %s", utc_format(walk.wanted.since_ms, (char[UTC_TEXT_BYTES]){ 0 }));
 	if (!cli->options->is_json)
 		all.table = table_create("TIME WHO FROM WHAT OBJECT DETAIL");
-	enum status status = collect(cli, &walk, &all);
-	if (status == STATUS_DONE)
-		status = print(&all);
-	if (all.table != nullptr)
-		table_destroy(all.table);
-	line_sort_fini(&all.sorted);
-	return status;
+	const enum status status = collect_records(cli, &walk, &all);
+	return status != STATUS_DONE ? status : print_records(&all);
 }
 
 // clang-format off

@@ -2,13 +2,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
 #include "common/base/unicode.h"
+#include "common/io/os/scoped.h"
 #include "manager/clients/cli/bundle/secrets.h"
 
 enum { BLOCK_BYTES = 512, CONTENTS_BYTES = 1 << 20 }; // room is kept for contents.json
@@ -21,7 +21,7 @@ static_assert(sizeof(struct tar_header) == BLOCK_BYTES, "a header is a block");
 
 static const char zeros[2 * BLOCK_BYTES];
 
-static void put(struct archive *a, const void *bytes, size_t n)
+static void put_bytes(struct archive *a, const void *bytes, size_t n)
 {
 	if (gzfwrite(bytes, 1, n, a->file) != n && a->write_errno == 0)
 		a->write_errno = errno;
@@ -63,13 +63,13 @@ static void put_file(struct archive *a, const char *name, const char *text, size
 	for (size_t i = 0; i < sizeof h; i++)
 		sum += ((const unsigned char *)&h)[i];
 	text_format(h.checksum, sizeof h.checksum, "%06o", sum);
-	put(a, &h, sizeof h);
-	put(a, text, n);
-	put(a, zeros, -n % BLOCK_BYTES);
+	put_bytes(a, &h, sizeof h);
+	put_bytes(a, text, n);
+	put_bytes(a, zeros, -n % BLOCK_BYTES);
 }
 
-// For free; NULL without memory.
-static char *redact(const struct archive *a, const char *text, size_t *ret_n)
+// Returns a copy that the caller releases with free, or NULL if out of memory.
+static char *copy_without_secrets(const struct archive *a, const char *text, size_t *ret_n)
 {
 	char *clean = nullptr;
 	FILE *out = open_memstream(&clean, ret_n);
@@ -84,37 +84,33 @@ void archive_note_missing(struct archive *a, const char *name, const char *reaso
 {
 	char shown[ERROR_TEXT_BYTES] = "out of memory";
 	size_t n;
-	char *clean = redact(a, reason, &n);
+	SCOPED_PTR(free) char *clean = copy_without_secrets(a, reason, &n);
 	if (clean != nullptr) {
 		clean[strcspn(clean, "\n")] = '\0';
 		unicode_escape(clean, shown, sizeof shown);
 	}
 	json_array_append_new(a->missing, json_pack("{s:s, s:s}", "name", name, "reason", shown));
-	free(clean);
 }
 
 void archive_add(struct archive *a, const char *name, const char *text)
 {
 	size_t n;
-	char *clean = redact(a, text, &n);
+	SCOPED_PTR(free) char *clean = copy_without_secrets(a, text, &n);
 	if (clean == nullptr || a->n_bytes + n > ARCHIVE_BYTES_MAX - CONTENTS_BYTES) {
 		archive_note_missing(a, name, clean == nullptr ? "out of memory" : "the archive is full");
-	} else {
-		put_file(a, name, clean, n);
-		json_array_append_new(a->files, json_pack("{s:s, s:I}", "name", name, "bytes", (json_int_t)n));
+		return;
 	}
-	free(clean);
+	put_file(a, name, clean, n);
+	json_array_append_new(a->files, json_pack("{s:s, s:I}", "name", name, "bytes", (json_int_t)n));
 }
 
 int archive_close(struct archive *a, struct error *err)
 {
-	json_t *contents = json_pack("{s:O, s:O}", "files", a->files, "missing", a->missing);
-	char *text = json_dumps(contents, JSON_INDENT(2));
+	json_auto_t *contents = json_pack("{s:O, s:O}", "files", a->files, "missing", a->missing);
+	SCOPED_PTR(free) char *text = json_dumps(contents, JSON_INDENT(2));
 	if (text != nullptr)
 		put_file(a, "contents.json", text, strlen(text));
-	free(text);
-	json_decref(contents);
-	put(a, zeros, sizeof zeros);
+	put_bytes(a, zeros, sizeof zeros);
 	if (gzflush(a->file, Z_FINISH) != Z_OK && a->write_errno == 0)
 		a->write_errno = errno;
 	a->n_bytes = (size_t)gzoffset(a->file);

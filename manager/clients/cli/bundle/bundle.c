@@ -13,6 +13,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/input_file.h"
 #include "common/io/json/json_reader.h"
+#include "common/io/os/scoped.h"
 #include "common/model/limits.h"
 #include "manager/clients/cli/bundle/archive.h"
 #include "manager/clients/cli/bundle/secrets.h"
@@ -43,7 +44,7 @@ static const struct part machine_parts[] = {
 	{ "machine/firewall.txt", { "nft", "list", "ruleset" } },
 };
 
-// They need a leader. The largest come last.
+// These parts need a leader. The largest come last.
 static const struct part leader_parts[] = {
 	{ "cluster/doctor.txt", { SELF, "doctor" } },
 	{ "cluster/events.txt", { SELF, "events" } },
@@ -70,8 +71,9 @@ struct bundle {
 
 // ---- parts ----
 
-// Returns the exit code, or -1. *ret_document, if wanted, is the output as JSON, or NULL.
-static int collect(struct bundle *b, const struct part *part, json_t **ret_document)
+// Runs the part's command, and adds its output to the archive. Returns the exit code, or -1. If ret_document is not
+// NULL, it gets the output as JSON, or NULL.
+static int collect_part(struct bundle *b, const struct part *part, json_t **ret_document)
 {
 	const char *argv[WORDS_MAX + 2] = {};
 	const bool is_own = strcmp(part->words[0], SELF) == 0;
@@ -116,7 +118,8 @@ static const char *bgp_path(const json_t *config, const char *field, const char 
 	return path != nullptr ? path : otherwise;
 }
 
-// BIRD's file is not copied, but its log may quote it.
+// Reads a configuration file and learns its secrets. It also learns the secrets of BIRD's file, which is not copied,
+// because BIRD's log may quote it.
 static void read_config(json_t *secrets, struct config_file *c)
 {
 	char *text;
@@ -154,7 +157,7 @@ static void collect_in(struct bundle *b, const char *dir, struct part part)
 	char name[PART_NAME_BYTES];
 	text_format(name, sizeof name, "%s/%s", dir, part.name);
 	part.name = name;
-	(void)collect(b, &part, nullptr);
+	(void)collect_part(b, &part, nullptr);
 }
 
 static struct part journal_of(const char *name, const char *unit)
@@ -171,14 +174,13 @@ static void collect_program(struct bundle *b, const struct config_file *c, uint3
 	const char *program = c->root != nullptr ? program_of(c->root) : "unknown";
 	text_format(dir, sizeof dir, "machine/%u-%s", number, program);
 	text_format(name, sizeof name, "%s/configuration.json", dir);
-	char *text = json_dumps(c->root, JSON_INDENT(2));
+	SCOPED_PTR(free) char *text = json_dumps(c->root, JSON_INDENT(2));
 	collect_in(b, dir, journal_of("log.txt", text != nullptr ? program : "ananta-*"));
 	if (text == nullptr) {
 		archive_note_missing(&b->archive, name, c->err.text);
 		return;
 	}
 	archive_add(&b->archive, name, text);
-	free(text);
 	collect_in(b, dir, (struct part){ "version.txt", { program, "--version" } });
 	collect_in(b, dir, (struct part){ "doctor.txt", { SELF, "doctor", "--local", c->path } });
 	const char *uplink = json_string_value(json_object_get(json_object_get(c->root, "uplink"), "interface"));
@@ -215,15 +217,15 @@ static void collect_machine(struct bundle *b)
 		json_decref(configs[i].root);
 	}
 	for (size_t i = 0; i < countof(machine_parts); i++)
-		(void)collect(b, &machine_parts[i], nullptr);
+		(void)collect_part(b, &machine_parts[i], nullptr);
 }
 
 // ---- the cluster ----
 
-// The muxes and hosts of the worst findings, in full.
+// Collects the full status of the muxes and hosts that have the worst findings.
 static void collect_nodes(struct bundle *b, const json_t *findings)
 {
-	json_t *seen = json_object();
+	json_auto_t *seen = json_object();
 	for (size_t i = 0; i < json_array_size(findings); i++) {
 		const json_t *link = json_object_get(json_array_get(findings, i), "link");
 		const char *kind = json_get_text(link, "kind");
@@ -240,13 +242,13 @@ static void collect_nodes(struct bundle *b, const json_t *findings)
 		json_object_set_new(seen, name, json_true());
 		collect_in(b, "cluster/nodes", (struct part){ name, { SELF, kind, "show", node, "-o", "json" } });
 	}
-	json_decref(seen);
 }
 
 static void collect_cluster(struct bundle *b)
 {
-	json_t *document = nullptr;
-	const int status = collect(b, &(struct part){ "cluster/status.json", { SELF, "status", "-o", "json" } }, &document);
+	json_auto_t *document = nullptr;
+	const int status =
+		collect_part(b, &(struct part){ "cluster/status.json", { SELF, "status", "-o", "json" } }, &document);
 	if (status == STATUS_USAGE) {
 		archive_note_missing(&b->archive, "cluster/",
 		                     "the managers cannot be asked without --managers and a certificate");
@@ -259,9 +261,8 @@ static void collect_cluster(struct bundle *b)
 			archive_note_missing(&b->archive, leader_parts[i].name,
 			                     "no leader answers, or it refuses this certificate");
 		else
-			(void)collect(b, &leader_parts[i], nullptr);
+			(void)collect_part(b, &leader_parts[i], nullptr);
 	collect_in(b, "cluster", (struct part){ "metrics.txt", { SELF, "metrics" } });
-	json_decref(document);
 }
 
 // ---- the command ----

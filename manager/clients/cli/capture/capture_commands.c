@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/new_file.h"
 #include "common/model/typed_port.h"
@@ -19,8 +20,8 @@
 #include "manager/clients/cli/shell/shared_rows.h"
 #include "manager/clients/rpc/network_cache.h"
 
-#define HELD_BYTES_MAX (64u << 20) // of packets that wait for older ones
-#define HELD_LIVE_US 1000000 // likewise, when another program reads along
+#define HELD_BYTES_MAX (64u << 20) // limits the packets that are held back to wait for older ones
+#define HELD_LIVE_US 1000000 // limits that wait while another program reads the output
 #define WRITE_BYTES (1u << 16)
 
 struct capture_port {
@@ -39,9 +40,9 @@ struct capture_source { // a mux or host, or both if they have one name
 struct capture_view {
 	const char *path;
 	FILE *file;
-	bool is_live; // written as it comes
+	bool is_live; // packets are written as they arrive
 	bool is_failed;
-	struct error err; // that ended it
+	struct error err; // the error that ended the capture
 	uint32_t snaplen;
 	struct pcapng writer;
 	struct packet_order order;
@@ -55,9 +56,17 @@ struct capture_view {
 	uint64_t newest_us;
 };
 
+static void capture_view_fini(struct capture_view *v)
+{
+	pcapng_fini(&v->writer);
+	packet_order_fini(&v->order);
+	memory_free(v->ports);
+	memory_free(v->sources);
+}
+
 // ---- writing ----
 
-static bool flush(struct capture_view *v)
+static bool flush_file(struct capture_view *v)
 {
 	struct pcapng *w = &v->writer;
 	if (w->is_short)
@@ -83,7 +92,7 @@ static void write_packet(struct capture_view *v, struct ordered_packet *o)
 	pcapng_add_packet(&v->writer, &packet);
 	memory_free(o->packet.bytes);
 	if (v->writer.n >= WRITE_BYTES)
-		(void)flush(v);
+		(void)flush_file(v);
 }
 
 static bool has_to_write(const struct capture_view *v, uint64_t now_us)
@@ -101,10 +110,10 @@ static bool on_tick(void *user)
 	const uint64_t now_us = clock_us(CLOCK_REALTIME);
 	while (has_to_write(v, now_us) && packet_order_take(&v->order, &oldest))
 		write_packet(v, &oldest);
-	return flush(v);
+	return flush_file(v);
 }
 
-// ---- what comes ----
+// ---- replies of the nodes ----
 
 static struct capture_source *find_source(struct capture_view *v, const char *name)
 {
@@ -170,7 +179,7 @@ static bool on_reply(struct capture_reply *r, void *user)
 
 // ---- the end ----
 
-// Those of a node stand with its first port.
+// Records each node's losses at the interface of the node's first port.
 static void write_losses(struct capture_view *v)
 {
 	for (uint32_t i = 0; i < v->n_sources; i++) {
@@ -191,7 +200,7 @@ static void write_rest(struct capture_view *v)
 	while (packet_order_take(&v->order, &oldest))
 		write_packet(v, &oldest);
 	write_losses(v);
-	(void)flush(v);
+	(void)flush_file(v);
 }
 
 static int compare_sources(const void *a, const void *b)
@@ -199,7 +208,7 @@ static int compare_sources(const void *a, const void *b)
 	return strcmp(((const struct capture_source *)a)->name, ((const struct capture_source *)b)->name);
 }
 
-// On standard error when the packets go to standard output.
+// Prints to standard error, unless the summary is JSON and the packets go to a file.
 static void print_summary(struct capture_view *v, bool is_json)
 {
 	FILE *out = strcmp(v->path, "-") == 0 || !is_json ? stderr : stdout;
@@ -212,11 +221,10 @@ static void print_summary(struct capture_view *v, bool is_json)
 			                                       (json_int_t)s->n_packets, "lost", (json_int_t)s->n_lost, "ended",
 			                                       s->ended));
 		}
-		json_t *document = json_pack("{s:s, s:I, s:o}", "file", cli_shown(v->path), "packets", (json_int_t)v->n_packets,
-		                             "nodes", nodes);
+		json_auto_t *document = json_pack("{s:s, s:I, s:o}", "file", cli_shown(v->path), "packets",
+		                                  (json_int_t)v->n_packets, "nodes", nodes);
 		json_dumpf(document, out, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 		fputc('\n', out);
-		json_decref(document);
 		return;
 	}
 	struct table *t = table_create("NODE <PACKETS <LOST ENDED");
@@ -257,14 +265,14 @@ static int read_service(const struct options *o, struct capture_request *r, stru
 	return 0;
 }
 
-static int read_limits(const struct options *o, struct capture_request *r, struct error *err)
+static int read_service_and_limits(const struct options *o, struct capture_request *r, struct error *err)
 {
 	uint64_t seconds = CAPTURE_MS / 1000;
 	uint64_t snaplen = CAPTURE_SNAPLEN;
-	if (options_get_number(o, "--seconds", 1, CAPTURE_MS_MAX / 1000, &seconds, err) != 0 ||
-	    options_get_number(o, "--packets", 1, CAPTURE_PACKETS_MAX, &r->n_packets, err) != 0 ||
-	    options_get_number(o, "--snaplen", 14, UINT16_MAX, &snaplen, err) != 0)
-		return ERR_INVALID;
+	TRY(read_service(o, r, err));
+	TRY(options_get_number(o, "--seconds", 1, CAPTURE_MS_MAX / 1000, &seconds, err));
+	TRY(options_get_number(o, "--packets", 1, CAPTURE_PACKETS_MAX, &r->n_packets, err));
+	TRY(options_get_number(o, "--snaplen", 14, UINT16_MAX, &snaplen, err));
 	r->duration_ms = (uint32_t)seconds * 1000;
 	r->snaplen = (uint32_t)snaplen;
 	return 0;
@@ -275,25 +283,25 @@ static enum status read_request(struct cli *cli, struct capture_request *r)
 	struct error err = {};
 	const char *node = options_get(cli->options, "--node");
 	*r = (struct capture_request){ .step = CAPTURE_BEGIN, .n_packets = CAPTURE_PACKETS };
-	enum status status = read_addr(cli, "--vip", &r->vip);
-	if (status == STATUS_DONE)
-		status = read_addr(cli, "--client", &r->client);
-	if (status == STATUS_DONE)
-		status = read_addr(cli, "--dip", &r->dip);
-	if (status == STATUS_DONE &&
-	    (read_service(cli->options, r, &err) != 0 || read_limits(cli->options, r, &err) != 0)) {
+	if (read_addr(cli, "--vip", &r->vip) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (read_addr(cli, "--client", &r->client) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (read_addr(cli, "--dip", &r->dip) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (read_service_and_limits(cli->options, r, &err) != 0) {
 		cli_complain("capture: %s", err.text);
 		return STATUS_USAGE;
 	}
-	if (status == STATUS_DONE && !options_has_any(cli->options, "--vip", "--client", "--dip")) {
+	if (!options_has_any(cli->options, "--vip", "--client", "--dip")) {
 		cli_complain("capture: --vip, --client or --dip is missing; try `anantactl capture --help`");
 		return STATUS_USAGE;
 	}
-	if (status == STATUS_DONE && node != nullptr && !text_copy(r->node, sizeof r->node, node)) {
+	if (node != nullptr && !text_copy(r->node, sizeof r->node, node)) {
 		cli_complain("capture: --node: a name has at most %d characters", NAME_BYTES - 1);
 		return STATUS_USAGE;
 	}
-	return status;
+	return STATUS_DONE;
 }
 
 static enum status open_file(struct capture_view *v)
@@ -304,7 +312,8 @@ static enum status open_file(struct capture_view *v)
 		return STATUS_USAGE;
 	}
 	v->is_live = is_stdout;
-	// It shows what tenants send. An old file would keep its mode and its readers; a pipe or a device is the operator's choice.
+	// A capture shows the tenants' traffic, and an existing file would keep its mode and its readers, so the file is
+	// created anew. A pipe or a device is the operator's choice.
 	struct stat st;
 	int fd = -1;
 	const bool is_special = !is_stdout && lstat(v->path, &st) == 0 && !S_ISREG(st.st_mode);
@@ -327,7 +336,7 @@ static enum status open_file(struct capture_view *v)
 	return STATUS_USAGE;
 }
 
-// The client can ask nothing during a capture, so it fetches the networks for the packets' comments before.
+// The client cannot send queries during a capture, so this fetches the networks for the packets' comments first.
 static enum status fetch_networks(struct cli *cli, const struct capture_request *r)
 {
 	struct ip_addr addrs[] = { r->vip, r->dip, r->client };
@@ -357,32 +366,31 @@ static enum status run_capture(struct cli *cli, struct capture_view *v, const st
 	return code == 0 ? STATUS_DONE : cli_report(&err);
 }
 
-static enum status capture(struct cli *cli, const char *operand)
+static enum status capture_packets(struct cli *cli, const char *operand)
 {
-	struct capture_view v = { .path = operand != nullptr ? operand : "-" };
+	SCOPED(capture_view_fini) struct capture_view v = { .path = operand != nullptr ? operand : "-" };
 	struct capture_request r;
 	enum status status = read_request(cli, &r);
+	if (status != STATUS_DONE)
+		return status;
 	v.snaplen = r.snaplen;
-	if (status == STATUS_DONE)
-		status = cli_connect(cli);
-	if (status == STATUS_DONE)
-		status = open_file(&v);
-	if (status == STATUS_DONE)
-		status = fetch_networks(cli, &r);
-	if (status == STATUS_DONE)
-		status = run_capture(cli, &v, &r);
-	pcapng_fini(&v.writer);
-	packet_order_fini(&v.order);
-	memory_free(v.ports);
-	memory_free(v.sources);
-	return status;
+	status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	status = open_file(&v);
+	if (status != STATUS_DONE)
+		return status;
+	status = fetch_networks(cli, &r);
+	if (status != STATUS_DONE)
+		return status;
+	return run_capture(cli, &v, &r);
 }
 
 // clang-format off
 const struct command capture_commands[] = {
 	{ "capture", nullptr, READS, TOPIC_OBSERVE,
 	  "capture packets at muxes and hosts as pcapng, each with its fate. Needs --vip, --client or --dip",
-	  "capture --vip 203.0.113.10 --seconds 20 trace.pcapng", .run = capture,
+	  "capture --vip 203.0.113.10 --seconds 20 trace.pcapng", .run = capture_packets,
 	  OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
 	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_DIP, "only packets of this DIP",
 	                 .completion = OFFER_DIP),

@@ -19,7 +19,7 @@ static const struct endpoint *endpoint_of(const struct check *c)
 	return c->config != nullptr ? vip_config_match_endpoint(c->config, c->protocol, c->port) : nullptr;
 }
 
-// The port at the path's DIP. 0: the DIP is not known, or plays no part.
+// Returns the port at the path's DIP, or 0 if the DIP is unknown or plays no part.
 static uint16_t port_at_dip(const struct check *c, const struct check_path *p)
 {
 	const struct endpoint *e = endpoint_of(c);
@@ -29,7 +29,7 @@ static uint16_t port_at_dip(const struct check *c, const struct check_path *p)
 	return d != nullptr ? d->port : c->port;
 }
 
-// These three give NULL if there is none.
+// mux_of, host_of and drop_of return NULL if the path has no such name.
 static const char *mux_of(const struct check_path *p)
 {
 	return p->has_one_mux && p->first->mux[0] != '\0' ? p->first->mux : nullptr;
@@ -98,7 +98,7 @@ static json_t *make_notes(const struct check *c, const struct check_verdict *v)
 
 // ---- text ----
 
-// "client --> router --> mux1 --X host2 ... 10.1.2.11:8080 ... back"
+// Prints a line like "client --> router --> mux1 --X host2 ... 10.1.2.11:8080 ... back".
 static void print_path(const struct check *c, const struct check_path *p, FILE *out)
 {
 	const uint16_t port = port_at_dip(c, p);
@@ -159,10 +159,9 @@ void check_view_print(const struct check *c, const struct check_verdict *v, FILE
 	if (c->outside_fault[0] != '\0')
 		fprintf(out, "\nFAIL  outside clients fail: %s\n      %s\n", member_names_in(c->outside_fault),
 		        c->outside_advice);
-	json_t *notes = make_notes(c, v);
+	json_auto_t *notes = make_notes(c, v);
 	for (size_t i = 0; i < json_array_size(notes); i++)
 		fprintf(out, "%snote  %s\n", i == 0 ? "\n" : "", json_string_value(json_array_get(notes, i)));
-	json_decref(notes);
 }
 
 // ---- JSON ----

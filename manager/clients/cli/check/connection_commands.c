@@ -10,7 +10,7 @@
 #include "manager/clients/cli/shell/shared_rows.h"
 
 #define COUNT_LEAST 20 // by default
-#define COUNT_PER_DIP 8 // then one DIP of equal ones is missed once in 3,000 checks
+#define COUNT_PER_DIP 8 // with equal weights, a given DIP is then missed once in 3,000 checks
 #define SECONDS 3
 #define SECONDS_MAX 60
 

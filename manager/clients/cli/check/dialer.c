@@ -10,12 +10,13 @@
 #include <unistd.h>
 
 #include "common/io/os/clock.h"
+#include "common/io/os/scoped.h"
 #include "manager/clients/cli/check/evidence.h"
 #include "manager/clients/cli/shell/socket_addr.h"
 
-#define RESEND_US 1000000 // a datagram, like the first SYN
+#define RESEND_US 1000000 // a datagram is sent again after this time, as the first SYN is
 
-static void settle(struct dialer *d, uint32_t i, enum check_outcome outcome, int error)
+static void settle_connection(struct dialer *d, uint32_t i, enum check_outcome outcome, int error)
 {
 	d->check->connections[i].outcome = outcome;
 	d->check->connections[i].error = error;
@@ -24,21 +25,24 @@ static void settle(struct dialer *d, uint32_t i, enum check_outcome outcome, int
 	d->fds[i] = -1;
 }
 
-// Connecting a UDP socket only looks up the route. Returns errno, or 0.
+// Finds the local address toward the VIP by connecting a UDP socket, which only looks up the route. Returns errno, or
+// 0.
 static int find_local(struct check *c)
 {
 	union socket_addr a = socket_addr_of(&c->vip, c->port);
 	socklen_t size = sizeof a;
-	const int fd = socket(a.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(a.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return errno;
-	const int error = connect(fd, &a.any, size) != 0 || getsockname(fd, &a.any, &size) != 0 ? errno : 0;
-	close(fd);
-	if (error == 0 && a.any.sa_family == AF_INET)
+	if (connect(fd, &a.any, size) != 0)
+		return errno;
+	if (getsockname(fd, &a.any, &size) != 0)
+		return errno;
+	if (a.any.sa_family == AF_INET)
 		c->local = ip_addr_from_v4(a.v4.sin_addr.s_addr);
-	else if (error == 0)
+	else
 		memcpy(c->local.bytes, &a.v6.sin6_addr, sizeof c->local.bytes);
-	return error;
+	return 0;
 }
 
 void dialer_init(struct dialer *d, struct check *c)
@@ -57,7 +61,7 @@ void dialer_init(struct dialer *d, struct check *c)
 		d->fds[i] = fd;
 		if (fd < 0 || bind(fd, &a.any, size) != 0 || getsockname(fd, &a.any, &size) != 0 ||
 		    (is_tcp && setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &mss, sizeof mss) != 0))
-			settle(d, i, CHECK_NOT_SENT, error != 0 ? error : errno);
+			settle_connection(d, i, CHECK_NOT_SENT, error != 0 ? error : errno);
 		else
 			c->connections[i].local_port = ntohs(a.v4.sin_port); // both families have it there
 	}
@@ -71,7 +75,7 @@ static void send_request(struct dialer *d, uint32_t i)
 	evidence_write_datagram(c, i, datagram);
 	if ((connect(d->fds[i], &vip.any, sizeof vip) != 0 && errno != EINPROGRESS) ||
 	    (c->protocol == IPPROTO_UDP && send(d->fds[i], datagram, sizeof datagram, 0) < 0))
-		settle(d, i, errno == ECONNREFUSED ? CHECK_REFUSED : CHECK_NOT_SENT, errno);
+		settle_connection(d, i, errno == ECONNREFUSED ? CHECK_REFUSED : CHECK_NOT_SENT, errno);
 }
 
 static void read_outcome(struct dialer *d, uint32_t i)
@@ -81,13 +85,11 @@ static void read_outcome(struct dialer *d, uint32_t i)
 	if (getsockopt(d->fds[i], SOL_SOCKET, SO_ERROR, &error, &size) != 0)
 		error = errno;
 	if (error == 0 || error == ECONNRESET || error == EPIPE) // the last two come after the handshake
-		settle(d, i, CHECK_CONNECTED, 0);
+		settle_connection(d, i, CHECK_CONNECTED, 0);
+	else if (error == ECONNREFUSED)
+		settle_connection(d, i, CHECK_REFUSED, error);
 	else
-		settle(d, i,
-		       error == ECONNREFUSED ? CHECK_REFUSED
-		       : error == ETIMEDOUT  ? CHECK_TIMED_OUT
-		                             : CHECK_UNREACHABLE,
-		       error);
+		settle_connection(d, i, error == ETIMEDOUT ? CHECK_TIMED_OUT : CHECK_UNREACHABLE, error);
 }
 
 void dialer_run(struct dialer *d)
@@ -121,7 +123,7 @@ void dialer_run(struct dialer *d)
 			if (polled[i].revents != 0)
 				read_outcome(d, i);
 			else if (before_us - began_us[i] >= c->timeout_ms * 1000ull)
-				settle(d, i, CHECK_TIMED_OUT, 0);
+				settle_connection(d, i, CHECK_TIMED_OUT, 0);
 			else if (is_due && k->time_us < c->timeout_ms * 1000ull)
 				send_request(d, i);
 		}

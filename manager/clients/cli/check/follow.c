@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/objects/machine.h"
@@ -35,7 +36,7 @@ static void note_blind(struct check *c, const char *subject, const char *text)
 		error_set(&c->blind, ERR_UNAVAILABLE, "%s: %s", subject, text);
 }
 
-static void *dial(void *dialer)
+static void *run_dialer_thread(void *dialer)
 {
 	dialer_run(dialer);
 	return nullptr;
@@ -52,7 +53,7 @@ static bool on_reply(struct capture_reply *r, void *user)
 		note_blind(w->check, r->node, r->ended);
 	if (r->node[0] != '\0' || !r->more || w->phase != STARTING)
 		return true;
-	if (pthread_create(&w->thread, nullptr, dial, w->dialer) == 0)
+	if (pthread_create(&w->thread, nullptr, run_dialer_thread, w->dialer) == 0)
 		w->phase = DIALING;
 	return w->phase == DIALING;
 }
@@ -113,9 +114,11 @@ static bool needs_explanation(const struct check *c, const struct check_connecti
 
 static void explain_all(struct cli *cli, struct check *c, const struct ip_addr *source)
 {
-	struct explain_trace *t = memory_array(1, sizeof *t);
+	SCOPED_MEMORY struct explain_trace *t = memory_array(1, sizeof *t);
+	if (t == nullptr)
+		return;
 	uint32_t n_failures = 0;
-	for (uint32_t i = 0; t != nullptr && i < c->n && n_failures < EXPLAIN_FAILURES_MAX; i++) {
+	for (uint32_t i = 0; i < c->n && n_failures < EXPLAIN_FAILURES_MAX; i++) {
 		struct check_connection *k = &c->connections[i];
 		if (!needs_explanation(c, k))
 			continue;
@@ -132,7 +135,6 @@ static void explain_all(struct cli *cli, struct check *c, const struct ip_addr *
 		else if (t->has_mux)
 			evidence_add_explanation(k, &t->at_mux, "", nullptr);
 	}
-	memory_free(t);
 }
 
 // ---- the muxes ----
@@ -168,7 +170,7 @@ static void note_routes(const struct cli *cli, struct check *c)
 			c->is_unannounced = false;
 }
 
-// A mux names the via or the locator of a DIP that has one.
+// A mux reports the via address or the locator of a DIP that has either. This replaces such addresses with their DIPs.
 static void replace_vias(const struct store *state, struct check *c)
 {
 	for (struct check_connection *k = c->connections; k < c->connections + c->n; k++) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/cli/shell/consent.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/config/config.h"
@@ -14,8 +15,7 @@ int repair_send(const struct cli *cli, const char *manager, enum repair_step ste
 	struct message request = { .type = MESSAGE_REPAIR_REQUEST, .repair.step = step };
 	struct message reply;
 	text_copy(request.repair.address, sizeof request.repair.address, about);
-	if (client_ask(cli->credentials, manager, cli->options->timeout_ms, &request, &reply, err) != 0)
-		return err->code;
+	TRY(client_ask(cli->credentials, manager, cli->options->timeout_ms, &request, &reply, err));
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
 	message_fini(&reply);
 	return is_done ? 0 : error_set(err, ERR_MALFORMED, "it gave an invalid answer");
@@ -35,8 +35,7 @@ int repair_found_cluster(const struct cli *cli, struct error *err)
 {
 	static struct cluster_view view;
 	const struct client_config managers = cli_managers(cli);
-	if (cluster_view_ask(&managers, false, &view, err) != 0)
-		return err->code;
+	TRY(cluster_view_ask(&managers, false, &view, err));
 	const struct replica_view *end = view.items + view.n;
 	for (const struct replica_view *r = view.items; r < end; r++)
 		if (r->is_member)
@@ -61,7 +60,7 @@ struct decision {
 	bool keeps_member; // a manager that yields stays a member, as after a rollback
 };
 
-static int describe(const struct cli *cli, const char *api, struct cluster_reply *ret_reply, struct error *err)
+static int ask_for_history(const struct cli *cli, const char *api, struct cluster_reply *ret_reply, struct error *err)
 {
 	struct message reply;
 	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
@@ -76,13 +75,12 @@ static int describe(const struct cli *cli, const char *api, struct cluster_reply
 
 static int find_keeper(const struct cli *cli, struct decision *d, struct error *err)
 {
-	if (describe(cli, d->keeper, &d->kept, err) != 0)
-		return err->code;
+	TRY(ask_for_history(cli, d->keeper, &d->kept, err));
 	const uint64_t wanted = d->kept.leader_id != 0 ? d->kept.leader_id : d->kept.id;
 	for (uint32_t i = 0; i < d->kept.n_replicas; i++)
 		if (d->kept.replicas[i].id == wanted && d->kept.replicas[i].api[0] != '\0')
 			memcpy(d->keeper, d->kept.replicas[i].api, sizeof d->keeper);
-	return wanted != d->kept.id ? describe(cli, d->keeper, &d->kept, err) : 0;
+	return wanted != d->kept.id ? ask_for_history(cli, d->keeper, &d->kept, err) : 0;
 }
 
 static bool is_rival(const struct cluster_reply *side, const char *api)
@@ -98,8 +96,7 @@ static int find_separate_leader(const struct cli *cli, struct decision *d, struc
 {
 	static struct cluster_view view;
 	const struct client_config managers = cli_managers(cli);
-	if (cluster_view_ask(&managers, false, &view, err) != 0)
-		return err->code;
+	TRY(cluster_view_ask(&managers, false, &view, err));
 	const struct replica_view *other = cluster_view_separate_leader(&view, &d->kept);
 	for (const struct replica_view *m = view.items; other == nullptr && m < view.items + view.n; m++)
 		if (m->has_answered && m->reply.is_leader && is_rival(&m->reply, d->keeper))
@@ -126,7 +123,7 @@ static bool lists_number(const struct cluster_reply *side, uint64_t id)
 	return false;
 }
 
-// Neither has removed the other.
+// Returns true if the other manager belongs to the keeper's cluster, and neither side has removed the other's manager.
 static bool stays_member(const struct cluster_reply *kept, const struct cluster_reply *other)
 {
 	if (kept->cluster_id != other->cluster_id || kept->id == other->id || !lists_number(kept, other->id))
@@ -134,14 +131,15 @@ static bool stays_member(const struct cluster_reply *kept, const struct cluster_
 	return lists_number(other, kept->id) || kept->id > other->last_manager;
 }
 
-// All managers of a side get the request, or those that are left would elect another leader.
+// Lists the managers that must yield. All managers of a side get the request, or the remaining ones would elect another
+// leader.
 static void find_others(const struct cli *cli, struct decision *d)
 {
 	static struct cluster_reply other;
 	print_side("stays ", d->keeper, &d->kept);
 	for (const struct rival *r = d->kept.rivals; r < d->kept.rivals + d->kept.n_rivals; r++) {
 		lineage_remember(&d->others, r->id, r->api);
-		if (describe(cli, r->api, &other, &(struct error){}) != 0) {
+		if (ask_for_history(cli, r->api, &other, &(struct error){}) != 0) {
 			fprintf(stderr, "yields  manager %llu at %s\n", (unsigned long long)r->id, r->api);
 			continue;
 		}
@@ -173,28 +171,29 @@ static enum status make_yield(const struct cli *cli, struct decision *d, const c
 	return repair_send(cli, d->keeper, REPAIR_FORGET, api, &err) == 0 ? STATUS_DONE : cli_report(&err);
 }
 
-static bool follows(const struct cluster_reply *other, const struct cluster_reply *kept)
+static bool follows_keeper(const struct cluster_reply *other, const struct cluster_reply *kept)
 {
 	return !other->is_yielding && other->leader_id == kept->id && other->term == kept->term;
 }
 
-// A manager answers for a moment after it has agreed to yield. It saves its state as soon as it has stopped.
+// Returns true if the split is over. A manager still answers for a moment after it has agreed to yield, and saves its
+// state as soon as it has stopped.
 static bool has_one_side(const struct cli *cli, const struct decision *d)
 {
 	static struct cluster_reply other;
 	for (size_t i = 0; i < json_array_size(d->yielded); i++)
-		if (describe(cli, json_string_value(json_array_get(d->yielded, i)), &other, &(struct error){}) == 0 &&
-		    !follows(&other, &d->kept))
+		if (ask_for_history(cli, json_string_value(json_array_get(d->yielded, i)), &other, &(struct error){}) == 0 &&
+		    !follows_keeper(&other, &d->kept))
 			return false;
 	return d->kept.n_rivals == 0;
 }
 
-// A standby restarts as the voter once that has yielded to it.
+// Waits until the keeper leads. A standby restarts as the voter once the former voter has yielded to it.
 static int await_takeover(const struct cli *cli, struct decision *d, struct error *err)
 {
 	struct polling polling = polling_begin(100, 500, SETTLE_MS);
 	do {
-		if (describe(cli, d->keeper, &d->kept, &(struct error){}) == 0 && d->kept.is_leader)
+		if (ask_for_history(cli, d->keeper, &d->kept, &(struct error){}) == 0 && d->kept.is_leader)
 			return 0;
 	} while (polling_pause(&polling));
 	return error_set(err, ERR_TIMEOUT, "the manager at %s does not take over; see `anantactl status`", d->keeper);
@@ -209,7 +208,7 @@ static enum status await_end_of_split(const struct cli *cli, struct decision *d)
 	if (d->kept.is_leader && repair_send(cli, d->keeper, REPAIR_SUPERSEDE, "", &err) != 0)
 		return cli_report(&err);
 	do {
-		if (describe(cli, d->keeper, &d->kept, &err) != 0)
+		if (ask_for_history(cli, d->keeper, &d->kept, &err) != 0)
 			return cli_report(&err);
 	} while (!has_one_side(cli, d) && polling_pause(&polling));
 	if (d->kept.n_rivals == 0)
@@ -218,7 +217,7 @@ static enum status await_end_of_split(const struct cli *cli, struct decision *d)
 	return STATUS_UNREACHABLE;
 }
 
-static enum status decide(struct cli *cli, struct decision *d)
+static enum status end_split(struct cli *cli, struct decision *d)
 {
 	find_others(cli, d);
 	fprintf(stderr, "The site loses the changes of the side that yields. Its managers save them to a file first.\n");
@@ -269,7 +268,7 @@ enum status repair_keep_history(struct cli *cli, const char *operand)
 		return cli_report(&err);
 	d.yielded = json_array();
 	if (d.kept.n_rivals > 0)
-		status = decide(cli, &d);
+		status = end_split(cli, &d);
 	if (status == STATUS_DONE)
 		print_decision(cli, &d);
 	json_decref(d.yielded);

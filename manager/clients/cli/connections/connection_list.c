@@ -10,7 +10,7 @@ static const char *format_end(const json_t *connection, const char *addr_field, 
 	return member_name_of_addr(&addr, (uint16_t)json_get_number(connection, port_field));
 }
 
-// The cell stays empty if the backend sees what the other columns say.
+// The cell stays empty if the backend sees the same addresses as the other columns show.
 static void add_backend_view(struct table *t, const json_t *c)
 {
 	char text[2 * MEMBER_TEXT_BYTES + 32] = "";

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/cli/bundle/bundle.h"
 #include "manager/clients/cli/doctor/cluster_checks.h"
 #include "manager/clients/cli/doctor/local_checks.h"
@@ -10,9 +11,9 @@
 #include "manager/clients/api/status/gather.h"
 #include "manager/clients/cli/status/status_view.h"
 
-#define ANSWER_MS 2000 // that other machines have
+#define ANSWER_MS 2000 // the time that other machines have to answer
 
-static enum status finish(const struct cli *cli, struct report *report)
+static enum status print_and_end_report(const struct cli *cli, struct report *report)
 {
 	const enum status status = report->n_bad > 0 ? STATUS_WRONG : STATUS_DONE;
 	if (cli->options->is_json)
@@ -46,30 +47,25 @@ static void test_replies(const struct node_list *nodes, struct report *report)
 
 static enum status examine_cluster(struct cli *cli)
 {
-	struct gathering g;
-	struct report report;
 	enum status status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
 	const struct client_config managers = cli_managers(cli);
-	struct api_call call = { .client = cli->client, .managers = &managers };
-	if (gathering_init(&g, &call, GATHER_ALL) == 0) {
-		report_begin(&report);
-		cluster_checks_run(&g.facts, &g.findings, &report);
-		if (g.facts.live == nullptr)
-			test_replies(g.facts.nodes, &report);
-		status = finish(cli, &report);
-		if (g.facts.state == nullptr)
-			status = STATUS_UNREACHABLE;
-	} else {
-		status = cli_report(&call.err);
-	}
-	gathering_fini(&g);
-	api_call_clear(&call);
-	return status;
+	SCOPED(api_call_clear) struct api_call call = { .client = cli->client, .managers = &managers };
+	SCOPED(gathering_fini) struct gathering g = {};
+	if (gathering_init(&g, &call, GATHER_ALL) != 0)
+		return cli_report(&call.err);
+	struct report report;
+	report_begin(&report);
+	cluster_checks_run(&g.facts, &g.findings, &report);
+	if (g.facts.live == nullptr)
+		test_replies(g.facts.nodes, &report);
+	status = print_and_end_report(cli, &report);
+	return g.facts.state == nullptr ? STATUS_UNREACHABLE : status;
 }
 
-// A machine may have several programs: all whose configuration is where packages put it, or the one that is named.
+// A machine may have several programs. This checks the program whose configuration is named, or else all programs that
+// have a configuration at the path that the packages use.
 static enum status examine_machine(struct cli *cli, const char *operand)
 {
 	static const char *const usual[] = { "/etc/ananta/manager.json", "/etc/ananta/mux.json", "/etc/ananta/agent.json" };
@@ -93,13 +89,13 @@ static enum status examine_machine(struct cli *cli, const char *operand)
 		local_checks_run(&machine, &report);
 	}
 	if (n_read > 0)
-		return finish(cli, &report);
+		return print_and_end_report(cli, &report);
 	report_end(&report);
 	cli_complain("doctor: no Ananta program has a configuration in /etc/ananta; name its FILE");
 	return STATUS_USAGE;
 }
 
-static enum status examine(struct cli *cli, const char *operand)
+static enum status run_doctor(struct cli *cli, const char *operand)
 {
 	if (options_has(cli->options, "--local"))
 		return examine_machine(cli, operand);
@@ -113,7 +109,7 @@ static enum status examine(struct cli *cli, const char *operand)
 const struct command doctor_commands[] = {
 	{ "doctor", nullptr, READS, TOPIC_OBSERVE,
 	  "find faults and suggest repairs; with --local, check this machine and its programs' configuration",
-	  "doctor --local", .run = examine, .reads_copy = true, .reports_outage = true,
+	  "doctor --local", .run = run_doctor, .reads_copy = true, .reports_outage = true,
 	  OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
 	  OPTIONS(FLAG("--local", "check this machine, using FILE or the files in /etc/ananta")) },
 	{ "report", nullptr, READS, TOPIC_OBSERVE,

@@ -6,27 +6,27 @@
 #include <net/if.h>
 #include <netinet/in.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/bytes.h"
 #include "common/base/text.h"
+#include "common/io/os/scoped.h"
 #include "common/model/shared_names.h"
 #include "common/bpf/loader/inspect.h"
 
 static void hooks_dump(const struct nlmsghdr *request, void (*on_message)(struct nlmsghdr *h, void *user), void *user)
 {
 	alignas(struct nlmsghdr) char buf[32768];
-	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+	SCOPED_FD const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
 	if (fd < 0)
 		return;
-	bool has_more = send(fd, request, request->nlmsg_len, 0) > 0;
-	for (ssize_t n; has_more && (n = recv(fd, buf, sizeof buf, 0)) > 0;)
-		for (struct nlmsghdr *h = (void *)buf; has_more && NLMSG_OK(h, n); h = NLMSG_NEXT(h, n)) {
-			has_more = h->nlmsg_type >= NLMSG_MIN_TYPE;
-			if (has_more)
-				on_message(h, user);
+	if (send(fd, request, request->nlmsg_len, 0) <= 0)
+		return;
+	for (ssize_t n; (n = recv(fd, buf, sizeof buf, 0)) > 0;)
+		for (struct nlmsghdr *h = (void *)buf; NLMSG_OK(h, n); h = NLMSG_NEXT(h, n)) {
+			if (h->nlmsg_type < NLMSG_MIN_TYPE)
+				return;
+			on_message(h, user);
 		}
-	close(fd);
 }
 
 struct payload {

@@ -8,6 +8,7 @@
 
 #include "common/base/text.h"
 #include "common/io/os/clock.h"
+#include "common/io/os/scoped.h"
 #include "common/model/limits.h"
 #include "common/model/shared_names.h"
 #include "common/bpf/loader/inspect.h"
@@ -55,15 +56,13 @@ static void read_manager(struct machine *m, json_t *root, struct error *err)
 
 int machine_read(const char *path, struct machine *ret_machine, struct error *err)
 {
-	json_t *root;
+	json_auto_t *root = nullptr;
 	*ret_machine = (struct machine){ .path = path };
-	if (json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err) != 0)
-		return err->code;
+	TRY(json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err));
 	if (json_object_get(root, "cluster") != nullptr)
 		read_manager(ret_machine, root, err);
 	else
 		read_node(ret_machine, root, err);
-	json_decref(root);
 	return err->code == 0 ? 0 : error_prefix(err, "%s: ", path);
 }
 
@@ -82,7 +81,7 @@ static struct identity identity_of(const struct machine *m)
 	return who;
 }
 
-// As --check-config of the program does.
+// Checks the certificate as the program's --check-config does.
 static void check_certificate(struct machine *m, struct report *r)
 {
 	const struct identity who = identity_of(m);
@@ -100,16 +99,14 @@ static void check_certificate(struct machine *m, struct report *r)
 	           days == 1 ? "" : "s");
 }
 
-// A line of /sys/class/net/INTERFACE/; "" when there is none.
+// Returns the first line of /sys/class/net/INTERFACE/WHAT, or "" if there is none.
 static const char *read_link(const char *interface, const char *what, char buf[64])
 {
 	char path[128];
 	text_format(path, sizeof path, "/sys/class/net/%s/%s", interface, what);
-	FILE *file = fopen(path, "re");
+	SCOPED_PTR(fclose) FILE *file = fopen(path, "re");
 	if (file == nullptr || fgets(buf, 64, file) == nullptr)
 		buf[0] = '\0';
-	if (file != nullptr)
-		fclose(file);
 	return buf;
 }
 
@@ -119,7 +116,7 @@ static void check_link(struct machine *m, const char *name, struct report *r)
 	char mtu[64];
 	if (read_link(name, "mtu", mtu)[0] == '\0')
 		report_add(r, "uplink", CHECK_FAIL, "correct `uplink` in the configuration", "there is no interface %s", name);
-	else if (read_link(name, "carrier", carrier)[0] != '1') // one that is set down has none, either
+	else if (read_link(name, "carrier", carrier)[0] != '1') // an interface that is set down has no carrier either
 		report_add(r, "uplink", CHECK_FAIL, "set the interface up, and check its cable", "%s is down", name);
 	else if (strtoul(mtu, nullptr, 10) < m->node.mtu)
 		report_add(r, "uplink", CHECK_FAIL, "raise the MTU of the interface, or lower `mtu` in the configuration",
@@ -162,23 +159,24 @@ static void check_program(struct machine *m, struct report *r)
 		           "%s is not running: its interface %s is missing", program, name);
 }
 
-// A number behind a word of a file of /proc or /sys; false: the word is not there.
+// Reads the number after `word` from the line of a /proc or /sys file that begins with it. Returns false if no line
+// does.
 static bool read_number(const char *path, const char *word, unsigned long long *ret_number)
 {
 	char line[256];
-	bool is_found = false;
-	FILE *file = fopen(path, "re");
-	while (file != nullptr && !is_found && fgets(line, sizeof line, file) != nullptr)
+	SCOPED_PTR(fclose) FILE *file = fopen(path, "re");
+	if (file == nullptr)
+		return false;
+	while (fgets(line, sizeof line, file) != nullptr)
 		if (strncmp(line, word, strlen(word)) == 0) {
 			*ret_number = strtoull(line + strlen(word), nullptr, 10);
-			is_found = true;
+			return true;
 		}
-	if (file != nullptr)
-		fclose(file);
-	return is_found;
+	return false;
 }
 
-// Cards that DPDK drives itself need hugepages; all else is faster with transparent ones (common/io/os/pages.h).
+// NICs that DPDK drives itself need hugepages. All other setups are faster with transparent hugepages
+// (common/io/os/pages.h).
 static void check_hugepages(struct machine *m, struct report *r)
 {
 	static const char transparent[] = "/sys/kernel/mm/transparent_hugepage/enabled";
@@ -192,11 +190,9 @@ static void check_hugepages(struct machine *m, struct report *r)
 		report_add(r, "hugepages", CHECK_FAIL, "sysctl vm.nr_hugepages=1024", "the NIC needs them, and there are none");
 		return;
 	}
-	FILE *file = fopen(transparent, "re");
-	if (file != nullptr) {
+	SCOPED_PTR(fclose) FILE *file = fopen(transparent, "re");
+	if (file != nullptr)
 		(void)!fgets(line, sizeof line, file);
-		fclose(file);
-	}
 	if (file == nullptr || strstr(line, "[never]") != nullptr)
 		report_add(r, "hugepages", CHECK_WARN, "write `madvise` into /sys/kernel/mm/transparent_hugepage/enabled",
 		           "transparent hugepages are off, so lookups in large tables are slower");
@@ -205,7 +201,8 @@ static void check_hugepages(struct machine *m, struct report *r)
 		           needs_hugepages ? "the NIC has them" : "transparent hugepages are available");
 }
 
-// docs/guides/vms.md. Packet sockets and taps learned frames of several datagrams together, and a tap shows it.
+// Checks that the kernel handles UDP frames of several datagrams (docs/guides/vms.md). Packet sockets and taps gained
+// this ability together, so the offloads of a tap show it for both.
 static void check_offloads(struct machine *m, struct report *r)
 {
 	if (m->node.uplink_is_shared) // its containers are behind the machine's port, for which the kernel segments

@@ -6,9 +6,9 @@
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/io/os/clock.h"
+#include "common/io/os/scoped.h"
 #include "common/io/rpc/conn.h"
 #include "common/io/node/uplink/neighbor_lookup.h"
 
@@ -62,7 +62,7 @@ void check_addresses(struct machine *m, struct report *r)
 	m->is_cut_off |= r->n_bad > n_bad;
 }
 
-// 0, or errno.
+// Sends an empty datagram through the tap, so that the kernel resolves the address. Returns 0 or errno.
 static int send_datagram(const char *tap, const struct ip_addr *to)
 {
 	const struct sockaddr_in to4 = { .sin_family = AF_INET,
@@ -71,16 +71,15 @@ static int send_datagram(const char *tap, const struct ip_addr *to)
 	struct sockaddr_in6 to6 = { .sin6_family = AF_INET6, .sin6_port = htons(DISCARD_PORT) };
 	const bool is_v4 = ip_addr_is_v4(to);
 	memcpy(&to6.sin6_addr, to->bytes, sizeof to->bytes);
-	const int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return errno;
-	int cause = 0;
-	if (setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, tap, (socklen_t)strlen(tap)) != 0 ||
-	    sendto(fd, "", 0, MSG_DONTROUTE, is_v4 ? (const struct sockaddr *)&to4 : (const struct sockaddr *)&to6,
+	if (setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, tap, (socklen_t)strlen(tap)) != 0)
+		return errno;
+	if (sendto(fd, "", 0, MSG_DONTROUTE, is_v4 ? (const struct sockaddr *)&to4 : (const struct sockaddr *)&to6,
 	           is_v4 ? sizeof to4 : sizeof to6) < 0)
-		cause = errno;
-	close(fd);
-	return cause;
+		return errno;
+	return 0;
 }
 
 void check_gateways(struct machine *m, struct report *r)

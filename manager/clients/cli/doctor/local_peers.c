@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/reason.h"
+#include "common/io/os/scoped.h"
 #include "common/model/shared_names.h"
 #include "common/io/os/clock.h"
 #include "common/io/rpc/conn_source.h"
@@ -31,7 +32,7 @@ static uint64_t clock_distance_ms(const struct moment *asked, uint64_t theirs_ms
 	return theirs_ms > asked->to_ms ? theirs_ms - asked->to_ms : 0;
 }
 
-// False: the clocks differ.
+// Reports a failure and returns false if the clocks differ.
 static bool check_clock(const struct moment *asked, const char *manager, const struct cluster_reply *reply,
                         struct report *r)
 {
@@ -45,20 +46,22 @@ static bool check_clock(const struct moment *asked, const char *manager, const s
 	return false;
 }
 
-// Like the node itself, it also tries the node's own address, which leads through a dedicated NIC.
+// Asks all managers. Like the node itself, this also tries the node's own address as the source, which leads through a
+// dedicated NIC.
 static int query_managers(const struct machine *m, struct message *replies, bool *ok, struct error *errs)
 {
 	static const struct ip_addr any;
 	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
 	const struct ip_addr *own = &m->node.address.addr;
-	int code = client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs);
-	if (code != 0 || ip_addr_is_unspecified(own) || m->node.uplink_is_shared)
-		return code;
+	TRY(client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs));
+	if (ip_addr_is_unspecified(own) || m->node.uplink_is_shared)
+		return 0;
 	for (uint32_t i = 0; i < m->n_managers; i++)
 		if (ok[i] || errs[i].code == ERR_DENIED || error_reason(&errs[i]) == REASON_PORT_CLOSED)
 			return 0;
 	conn_set_default_sources(own, ip_addr_is_v4(own) ? &m->node.address6.addr : own);
-	code = client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs);
+	const int code =
+		client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs);
 	conn_set_default_sources(&any, &any);
 	return code;
 }
@@ -97,23 +100,22 @@ void check_managers(struct machine *m, struct report *r)
 
 // ---- ports ----
 
-// 0, or errno: ETIMEDOUT when nobody answers.
+// Returns 0 or errno, which is ETIMEDOUT if the peer does not answer.
 static int try_connect(const struct ip_addr *addr, uint16_t port, uint32_t timeout_ms)
 {
 	const union socket_addr to = socket_addr_of(addr, port);
 	int error = 0;
 	socklen_t size = sizeof error;
-	int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return errno;
 	struct pollfd p = { .fd = fd, .events = POLLOUT };
 	if (connect(fd, &to.any, sizeof to) != 0 && errno != EINPROGRESS)
-		error = errno;
-	if (error == 0 && poll(&p, 1, (int)timeout_ms) <= 0)
-		error = ETIMEDOUT;
-	if (error == 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)
-		error = errno;
-	close(fd);
+		return errno;
+	if (poll(&p, 1, (int)timeout_ms) <= 0)
+		return ETIMEDOUT;
+	if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)
+		return errno;
 	return error;
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/io/os/scoped.h"
 #include "common/model/shared_names.h"
 #include "common/bpf/loader/inspect.h"
 #include "manager/clients/cli/doctor/hooks.h"
@@ -90,15 +91,13 @@ static unsigned watch_activity(int map_fd, const char *interface, uint64_t *ret_
 	return silent;
 }
 
-// Only packets prove that the filters work. `is_clear`: nothing is known to run before them.
+// Only packets prove that the filters work. `is_clear` says that no other program is known to run before the filters.
 static void check_activity(const char *interface, uint32_t program_id, bool is_clear, struct report *r)
 {
 	uint64_t n_received = 0;
-	const int map_fd = inspect_open_map(program_id, "activity");
+	SCOPED_FD const int map_fd = inspect_open_map(program_id, "activity");
 	const unsigned silent = map_fd >= 0 ? watch_activity(map_fd, interface, &n_received) : 0;
 	const char *doubt = nullptr;
-	if (map_fd >= 0)
-		close(map_fd);
 	if ((silent & 1) != 0 && n_received >= ACTIVITY_PKTS_MIN) {
 		report_add(r, CHECK_NAME, CHECK_FAIL, "find what takes them first: docs/guides/other-software.md",
 		           "%s receives packets, but none reaches the program's filter", interface);
@@ -170,7 +169,7 @@ static const struct refusing_driver *find_refusing_driver(const char *directory,
 	return found;
 }
 
-// Most NICs lack this offload, and nothing is lost without it, so it is only a note.
+// Most NICs cannot segment tunnels, and no packet is lost without that offload, so its lack is only a note.
 static void note_segmentation(const struct node_config *node, struct report *r)
 {
 	const char *uplink = node->uplink_interface;

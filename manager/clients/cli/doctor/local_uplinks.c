@@ -6,9 +6,9 @@
 #include "common/io/node/uplink/uplink_socket.h"
 #include "common/model/conditions/conditions.h"
 
-enum { PROOF_MS = 2000 }; // that the program may need beyond an ordinary answer
+enum { PROOF_MS = 2000 }; // the time that the program may need beyond an ordinary answer
 
-// These devices are sockets of the kernel.
+// Returns true for the devices that are kernel sockets, which wake a worker when a packet arrives.
 static bool wakes_workers(const char *device)
 {
 	return strncmp(device, "net_af_", strlen("net_af_")) == 0 || strncmp(device, "net_tap", strlen("net_tap")) == 0;

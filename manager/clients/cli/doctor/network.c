@@ -11,6 +11,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/io/os/scoped.h"
 #include "common/model/shared_names.h"
 #include "manager/clients/cli/shell/socket_addr.h"
 
@@ -90,8 +91,8 @@ static void take_route(const struct nlmsghdr *m, struct machine_network *n)
 		*best = route;
 }
 
-// 0, or errno.
-static int dump(int fd, uint16_t type, struct machine_network *n)
+// Reads all of the kernel's addresses or routes into `n`. Returns 0 or errno.
+static int dump_netlink(int fd, uint16_t type, struct machine_network *n)
 {
 	struct nlmsghdr buf[32768 / sizeof(struct nlmsghdr)] = { { .nlmsg_len = NLMSG_LENGTH(sizeof(struct rtmsg)),
 		                                                       .nlmsg_type = type,
@@ -113,13 +114,12 @@ static int dump(int fd, uint16_t type, struct machine_network *n)
 
 int network_read(struct machine_network *n, struct error *err)
 {
-	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+	SCOPED_FD const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "cannot open a netlink socket: %s", strerror(errno));
-	int cause = dump(fd, RTM_GETADDR, n);
+	int cause = dump_netlink(fd, RTM_GETADDR, n);
 	if (cause == 0)
-		cause = dump(fd, RTM_GETROUTE, n);
-	close(fd);
+		cause = dump_netlink(fd, RTM_GETROUTE, n);
 	return cause == 0 ? 0 : error_set(err, ERR_IO, "cannot read the addresses and routes: %s", strerror(cause));
 }
 
@@ -128,13 +128,12 @@ static void find_upper(const char *interface, struct machine_link *link)
 	static const char mark[] = "upper_";
 	char path[64];
 	text_format(path, sizeof path, "/sys/class/net/%s", interface);
-	DIR *dir = opendir(path);
+	SCOPED_PTR(closedir) DIR *dir = opendir(path);
 	if (dir == nullptr)
 		return;
 	for (const struct dirent *e; (e = readdir(dir)) != nullptr;)
 		if (strncmp(e->d_name, mark, strlen(mark)) == 0)
 			text_copy(link->upper, sizeof link->upper, e->d_name + strlen(mark));
-	closedir(dir);
 }
 
 struct machine_link network_read_link(const char *interface)
@@ -148,11 +147,10 @@ struct machine_link network_read_link(const char *interface)
 		.header = { .nlmsg_len = NLMSG_LENGTH(sizeof m.info), .nlmsg_type = RTM_GETLINK, .nlmsg_flags = NLM_F_REQUEST },
 		.info.ifi_index = (int)if_nametoindex(interface)
 	};
-	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+	SCOPED_FD const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
 	if (fd < 0)
 		return link;
 	const ssize_t n = send(fd, &m, m.header.nlmsg_len, 0) > 0 ? recv(fd, &m, sizeof m, 0) : 0;
-	close(fd);
 	if (!NLMSG_OK(&m.header, n) || m.header.nlmsg_type != RTM_NEWLINK)
 		return link;
 	link.is_ethernet = m.info.ifi_type == ARPHRD_ETHER;
@@ -167,29 +165,29 @@ bool network_find_source(const struct ip_addr *to, struct ip_addr *ret_source)
 {
 	union socket_addr a = socket_addr_of(to, DISCARD_PORT);
 	socklen_t size = sizeof a;
-	const int fd = socket(a.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(a.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
-	const bool is_found = connect(fd, &a.any, size) == 0 && getsockname(fd, &a.any, &size) == 0;
-	close(fd);
-	if (is_found && ip_addr_is_v4(to))
+	if (connect(fd, &a.any, size) != 0)
+		return false;
+	if (getsockname(fd, &a.any, &size) != 0)
+		return false;
+	if (ip_addr_is_v4(to))
 		*ret_source = ip_addr_from_v4(a.v4.sin_addr.s_addr);
-	else if (is_found)
+	else
 		memcpy(ret_source->bytes, &a.v6.sin6_addr, sizeof ret_source->bytes);
-	return is_found;
+	return true;
 }
 
 static bool is_taken_at(const struct ip_addr *addr, uint16_t port, bool is_udp)
 {
 	const union socket_addr a = socket_addr_of(addr, port);
 	const int ignores_time_wait = !is_udp;
-	const int fd = socket(a.any.sa_family, (is_udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(a.any.sa_family, (is_udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &ignores_time_wait, sizeof ignores_time_wait);
-	const bool is_taken = bind(fd, &a.any, sizeof a) != 0 && errno == EADDRINUSE;
-	close(fd);
-	return is_taken;
+	return bind(fd, &a.any, sizeof a) != 0 && errno == EADDRINUSE;
 }
 
 bool network_is_port_taken(uint16_t port, bool is_udp)

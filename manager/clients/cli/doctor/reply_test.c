@@ -12,6 +12,7 @@
 #include "common/base/memory.h"
 #include "common/io/os/clock.h"
 #include "common/io/node/uplink/neighbor_lookup.h"
+#include "common/io/os/scoped.h"
 #include "common/packet/checksum.h"
 #include "common/packet/headers.h"
 #include "manager/clients/cli/doctor/network.h"
@@ -65,7 +66,7 @@ static uint32_t write_ip(const struct tester *t, const struct ip_addr *src, uint
 	return checksum_pseudo_ip6(packet + offsetof(struct ip6_header, src), n_payload, protocol);
 }
 
-// The acknowledgement number of a SYN-ACK names its trial.
+// The acknowledgement number of a SYN-ACK identifies the kind of its test.
 static bool send_segment(const struct tester *t, enum test_kind kind, bool is_syn, const uint8_t *to)
 {
 	uint8_t packet[2 * IP6_BYTES + sizeof(struct tcp_header)];
@@ -152,13 +153,14 @@ static bool resolve_router(struct tester *t, const struct ip_addr *router)
 	if (neighbor_lookup((uint32_t)t->link_index, router, t->router))
 		return true;
 	union socket_addr to = socket_addr_of(router, DISCARD_PORT);
-	const int fd = socket(to.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(to.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
-	const bool is_sent = setsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &t->link_index, sizeof t->link_index) == 0 &&
-	                     sendto(fd, "", 0, 0, &to.any, sizeof to) == 0;
-	close(fd);
-	for (int waited_ms = 0; is_sent && waited_ms < ROUND_MS; waited_ms += 10) {
+	if (setsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &t->link_index, sizeof t->link_index) != 0)
+		return false;
+	if (sendto(fd, "", 0, 0, &to.any, sizeof to) != 0)
+		return false;
+	for (int waited_ms = 0; waited_ms < ROUND_MS; waited_ms += 10) {
 		clock_sleep(10);
 		if (neighbor_lookup((uint32_t)t->link_index, router, t->router))
 			return true;
@@ -166,7 +168,7 @@ static bool resolve_router(struct tester *t, const struct ip_addr *router)
 	return false;
 }
 
-// False: the interface with the address has no default route.
+// Returns false if the interface with the address `own` has no default route.
 static bool find_route(const struct ip_addr *own, struct default_route *ret_route)
 {
 	struct machine_network n = {};

@@ -30,13 +30,13 @@ static enum status report_early_end(const json_t *result)
 	return cli_report(&err);
 }
 
-static enum status explain(struct cli *cli, const char *operand)
+static enum status run_explain(struct cli *cli, const char *operand)
 {
 	struct api_call call;
-	json_t *result;
+	json_auto_t *result = nullptr;
 	if (!is_place("CLIENT", operand) || !is_place("VIP", json_get_text(cli->args, "destination")))
 		return STATUS_USAGE;
-	enum status status = cli_try(cli, "explain.show", json_copy(cli->args), &call, &result);
+	const enum status status = cli_try(cli, "explain.show", json_copy(cli->args), &call, &result);
 	if (strcmp(call.err.field, "destination") == 0)
 		error_rename_field(&call.err, "explain");
 	else if (strcmp(call.err.field, "address") == 0)
@@ -48,8 +48,7 @@ static enum status explain(struct cli *cli, const char *operand)
 	else
 		explain_view_print(result);
 	if (json_is_string(json_object_get(result, "error_code")))
-		status = report_early_end(result);
-	json_decref(result);
+		return report_early_end(result);
 	return status;
 }
 
@@ -57,7 +56,7 @@ static enum status explain(struct cli *cli, const char *operand)
 const struct command explain_commands[] = {
 	{ "explain", nullptr, READS, TOPIC_OBSERVE,
 	  "trace a packet step by step. For a VM's packet, give DIP[:PORT] DESTINATION:PORT",
-	  "explain 198.51.100.7:40000 203.0.113.10:80", .operation = "explain.show", .run = explain,
+	  "explain 198.51.100.7:40000 203.0.113.10:80", .operation = "explain.show", .run = run_explain,
 	  OPERANDS(OPERAND("CLIENT[:PORT]", VALUE_CLIENT, .argument = "source"),
 	           OPERAND("VIP[:PORT]", VALUE_DESTINATION, .argument = "destination", .completion = OFFER_VIP)),
 	  OPTIONS(OPTION("--protocol", "PROTOCOL", VALUE_TEXT,
