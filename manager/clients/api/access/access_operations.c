@@ -1,6 +1,7 @@
 // Access tokens and sessions. The managers decide who may have which (manager/core/access).
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "common/io/os/utc_text.h"
@@ -27,7 +28,8 @@ static int read_holder(struct api_call *call, const json_t *args, struct access_
 {
 	const char *role = json_get_text(args, "role");
 	r->role = identity_role_parse(role, strlen(role));
-	return read_name(call, args, "name", r->name) != 0 ? ERR_INVALID : read_name(call, args, "tenant", r->tenant);
+	TRY(read_name(call, args, "name", r->name));
+	return read_name(call, args, "tenant", r->tenant);
 }
 
 // ---- tokens ----
@@ -36,23 +38,18 @@ static int list_tokens(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct access_request r = { .step = ACCESS_LIST, .limit = (uint32_t)json_get_number(args, "limit") };
 	const char *cursor = json_get_text(args, "cursor");
-	if (read_holder(call, args, &r) != 0)
-		return ERR_INVALID;
+	TRY(read_holder(call, args, &r));
 	if (cursor[0] != '\0' && !(token_is_hex(cursor, sizeof r.id) && text_copy(r.id, sizeof r.id, cursor)))
 		return api_refuse(call, "cursor: must be the `next` of a page of this list");
-	json_t *items = json_array();
+	json_auto_t *items = json_array();
 	do {
-		struct access_reply reply;
-		if (access_client_ask(call->client, &r, &reply, &call->err) != 0) {
-			json_decref(items);
-			return call->err.code;
-		}
+		SCOPED(access_reply_fini) struct access_reply reply = {};
+		TRY(access_client_ask(call->client, &r, &reply, &call->err));
 		for (uint32_t i = 0; i < reply.n_tokens; i++)
 			json_array_append_new(items, object_json_of_access(&reply.tokens[i]));
 		memcpy(r.id, reply.next, sizeof r.id);
-		access_reply_fini(&reply);
 	} while (r.limit == 0 && r.id[0] != '\0');
-	*ret_result = page_make(items, r.id);
+	*ret_result = page_make(TAKE(items), r.id);
 	return 0;
 }
 
@@ -68,15 +65,15 @@ static int read_id(struct api_call *call, const json_t *args, char ret_id[ACCESS
 static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char id[ACCESS_ID_BYTES];
-	struct access_reply reply;
-	if (read_id(call, args, id) != 0 || access_client_get(call->client, id, &reply, &call->err) != 0)
-		return call->err.code;
+	SCOPED(access_reply_fini) struct access_reply reply = {};
+	TRY(read_id(call, args, id));
+	TRY(access_client_get(call->client, id, &reply, &call->err));
 	*ret_result = object_json_of_access(reply.tokens);
-	access_reply_fini(&reply);
 	return 0;
 }
 
-// A token that names neither gets all rights of its creator, which a script with an unset variable does not intend.
+// Refuses null where it would widen the token's rights. A token with neither a role nor a tenant gets all rights of its
+// creator, which a script with an unset variable does not intend.
 static int check_nulls(struct api_call *call, const json_t *args)
 {
 	if (json_is_null(json_object_get(args, "read_only")))
@@ -110,8 +107,7 @@ static void warn_of_short_life(const struct access_request *r, const struct acce
 	json_object_set_new(result, "warnings", json_pack("[o]", warning));
 }
 
-// Finishes the reply.
-static json_t *make_with_secret(const struct access_request *r, struct access_reply *reply)
+static json_t *make_with_secret(const struct access_request *r, const struct access_reply *reply)
 {
 	json_t *result = object_json_of_access(reply->tokens);
 	if (r->is_dry_run)
@@ -119,21 +115,20 @@ static json_t *make_with_secret(const struct access_request *r, struct access_re
 	else
 		json_object_set_new(result, access_kind_name(r->kind), json_string(r->secret));
 	warn_of_short_life(r, reply->tokens, result);
-	access_reply_fini(reply);
 	return result;
 }
 
-static int create(struct api_call *call, json_t *args, enum access_kind kind, json_t **ret_result)
+static int create_access(struct api_call *call, json_t *args, enum access_kind kind, json_t **ret_result)
 {
 	const bool is_read_only = json_get_flag(args, "read_only");
 	struct access_request r = { .step = is_read_only ? ACCESS_CREATE_READ_ONLY : ACCESS_CREATE,
 		                        .kind = kind,
 		                        .is_dry_run = json_get_flag(args, "dry_run") };
-	struct access_reply reply;
-	if (check_nulls(call, args) != 0 || read_holder(call, args, &r) != 0 ||
-	    edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s) != 0 ||
-	    access_client_create(call->client, &r, &reply, &call->err) != 0)
-		return call->err.code;
+	SCOPED(access_reply_fini) struct access_reply reply = {};
+	TRY(check_nulls(call, args));
+	TRY(read_holder(call, args, &r));
+	TRY(edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s));
+	TRY(access_client_create(call->client, &r, &reply, &call->err));
 	*ret_result = make_with_secret(&r, &reply);
 	return 0;
 }
@@ -141,11 +136,11 @@ static int create(struct api_call *call, json_t *args, enum access_kind kind, js
 static int rotate_token(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct access_request r = { .step = ACCESS_ROTATE, .is_dry_run = json_get_flag(args, "dry_run") };
-	struct access_reply reply;
-	if (read_id(call, args, r.id) != 0 || edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s) != 0 ||
-	    edit_read_seconds(call, args, "overlap", 0, ACCESS_TTL_MAX_S, &r.overlap_s) != 0 ||
-	    access_client_rotate(call->client, &r, &reply, &call->err) != 0)
-		return call->err.code;
+	SCOPED(access_reply_fini) struct access_reply reply = {};
+	TRY(read_id(call, args, r.id));
+	TRY(edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s));
+	TRY(edit_read_seconds(call, args, "overlap", 0, ACCESS_TTL_MAX_S, &r.overlap_s));
+	TRY(access_client_rotate(call->client, &r, &reply, &call->err));
 	*ret_result = make_with_secret(&r, &reply);
 	return 0;
 }
@@ -153,20 +148,20 @@ static int rotate_token(struct api_call *call, json_t *args, json_t **ret_result
 static int create_token(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	call->is_created = !json_get_flag(args, "dry_run");
-	return create(call, args, ACCESS_TOKEN, ret_result);
+	return create_access(call, args, ACCESS_TOKEN, ret_result);
 }
 
 static int create_code(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return create(call, args, ACCESS_CODE, ret_result);
+	return create_access(call, args, ACCESS_CODE, ret_result);
 }
 
 static int revoke_token(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct access_request r = { .step = ACCESS_REVOKE, .is_dry_run = json_get_flag(args, "dry_run") };
 	uint64_t version;
-	if (read_id(call, args, r.id) != 0 || access_client_change(call->client, &r, &version, &call->err) != 0)
-		return call->err.code;
+	TRY(read_id(call, args, r.id));
+	TRY(access_client_change(call->client, &r, &version, &call->err));
 	*ret_result = json_pack("{s:s, s:s, s:I, s:o*}", "id", r.id, "result", "revoked", "version", (json_int_t)version,
 	                        "dry_run", r.is_dry_run ? json_true() : nullptr);
 	return 0;
@@ -198,11 +193,9 @@ static json_t *make_session(const struct access_reply *reply)
 
 static int show_session(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct access_reply reply;
-	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
-		return call->err.code;
+	SCOPED(access_reply_fini) struct access_reply reply = {};
+	TRY(access_client_get(call->client, nullptr, &reply, &call->err));
 	*ret_result = make_session(&reply);
-	access_reply_fini(&reply);
 	return 0;
 }
 
@@ -211,7 +204,7 @@ static int create_session(struct api_call *call, json_t *args, json_t **ret_resu
 	const char *link_code = json_string_value(json_object_get(args, "code"));
 	const char *token = json_string_value(json_object_get(args, "token"));
 	char secret[ACCESS_SECRET_BYTES];
-	struct access_reply reply;
+	SCOPED(access_reply_fini) struct access_reply reply = {};
 	if ((link_code == nullptr) == (token == nullptr))
 		return api_refuse(call, "code: give either a code or a token");
 	const int code =
@@ -223,22 +216,19 @@ static int create_session(struct api_call *call, json_t *args, json_t **ret_resu
 		return code;
 	*ret_result = make_session(&reply);
 	json_object_set_new(*ret_result, "token", json_string(secret));
-	access_reply_fini(&reply);
 	return 0;
 }
 
 static int end_session(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct access_request r = { .step = ACCESS_REVOKE };
-	struct access_reply reply;
+	SCOPED(access_reply_fini) struct access_reply reply = {};
 	uint64_t version;
-	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(access_client_get(call->client, nullptr, &reply, &call->err));
 	const bool is_session = reply.tokens->kind == ACCESS_SESSION;
 	memcpy(r.id, reply.tokens->id, sizeof r.id);
-	access_reply_fini(&reply);
-	if (is_session && access_client_change(call->client, &r, &version, &call->err) != 0)
-		return call->err.code;
+	if (is_session)
+		TRY(access_client_change(call->client, &r, &version, &call->err));
 	*ret_result = json_pack("{s:b}", "ended", is_session);
 	return 0;
 }
@@ -247,16 +237,14 @@ static int end_session(struct api_call *call, json_t *args, json_t **ret_result)
 
 static int list_gateways(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct access_reply reply;
-	if (access_client_ask(call->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, &call->err) != 0)
-		return call->err.code;
+	SCOPED(access_reply_fini) struct access_reply reply = {};
+	TRY(access_client_ask(call->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, &call->err));
 	json_t *items = json_array();
 	for (uint32_t i = 0; i < reply.n_gateways; i++) {
 		const struct http_gateway *g = &reply.gateways[i];
 		json_array_append_new(items, json_pack("{s:s, s:s, s:s}", "name", g->name, "url", g->url, "state",
 		                                       g->is_connected ? "connected" : "away"));
 	}
-	access_reply_fini(&reply);
 	*ret_result = page_cut(items, args, "name");
 	return 0;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/host_nodes.h"
@@ -25,12 +26,10 @@ static int fetch_grant(struct api_call *call, const json_t *args, struct target 
 	if (identity_parse(who, &t->who, &call->err) != 0)
 		return api_bad_request(call);
 	t->tagged = object_key_of_identity(OBJECT_GRANT, &t->who);
-	if (api_query(call, query_addr(OBJECT_GRANT, QUERY_KEY, &t->tagged.addr, 0)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_addr(OBJECT_GRANT, QUERY_KEY, &t->tagged.addr, 0)));
 	if (t->who.role == IDENTITY_AGENT) {
 		t->tagged = object_key_of_name(OBJECT_HOST, t->who.name);
-		if (api_query_more(call, query_name(OBJECT_HOST, QUERY_KEY, t->who.name, 0)) != 0)
-			return call->err.code;
+		TRY(api_query_more(call, query_name(OBJECT_HOST, QUERY_KEY, t->who.name, 0)));
 	}
 	t->grant = store_lookup_grant(&call->state, &t->who);
 	return 0;
@@ -48,10 +47,9 @@ static int compare_grants(const void *a, const void *b)
 static int list_grants(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char next[NAME_BYTES];
-	if (page_query(call, args, query_all(OBJECT_GRANT, 0), next) != 0)
-		return call->err.code;
+	TRY(page_query(call, args, query_all(OBJECT_GRANT, 0), next));
 	const uint32_t n = call->state.grants.n;
-	const void **grants = memory_array(n, sizeof *grants);
+	SCOPED_MEMORY const void **grants = memory_array(n, sizeof *grants);
 	if (grants == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < n; i++)
@@ -60,7 +58,6 @@ static int list_grants(struct api_call *call, json_t *args, json_t **ret_result)
 	json_t *items = json_array();
 	for (uint32_t i = 0; i < n; i++)
 		json_array_append_new(items, object_json_of_grant(grants[i]));
-	memory_free(grants);
 	*ret_result = page_make(items, next);
 	return 0;
 }
@@ -68,8 +65,7 @@ static int list_grants(struct api_call *call, json_t *args, json_t **ret_result)
 static int show_grant(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct target t = {};
-	if (fetch_grant(call, args, &t) != 0)
-		return call->err.code;
+	TRY(fetch_grant(call, args, &t));
 	if (t.grant == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "grant: %s has none", IDENTITY_TEXT(&t.who));
 	edit_set_etag(call, t.tagged);
@@ -79,7 +75,7 @@ static int show_grant(struct api_call *call, json_t *args, json_t **ret_result)
 
 // ---- changes ----
 
-// `after` is NULL for a deletion. NULL: there are no warnings.
+// Returns the warnings about the change, or nullptr if there are none. `after` is null for a deletion.
 static json_t *make_warnings(const struct store *state, const struct target *t, const struct grant *after)
 {
 	struct lost_protections lost;
@@ -95,8 +91,7 @@ static int submit_grant(struct api_call *call, const json_t *args, const struct 
                         json_t **ret_result)
 {
 	struct submission s = { .changes = { 1, 1, c } };
-	if (edit_submit(call, args, t->tagged, &s) != 0)
-		return call->err.code;
+	TRY(edit_submit(call, args, t->tagged, &s));
 	*ret_result = submission_result(&s, c->is_delete ? "deleted" : "set",
 	                                json_pack("{s:s, s:o*}", "grant", IDENTITY_TEXT(&t->who), "warnings",
 	                                          make_warnings(&call->state, t, c->is_delete ? nullptr : c->grant)));
@@ -105,7 +100,7 @@ static int submit_grant(struct api_call *call, const json_t *args, const struct 
 	return 0;
 }
 
-// The body may be what "grant.show" has returned. A null list would become the default, which may allow more than a
+// The body may be a result of "grant.show". A null list would become the default, which may allow more than a
 // script with an unset variable intends.
 static int check_body(struct api_call *call, const json_t *args, const struct target *t)
 {
@@ -123,20 +118,17 @@ static int check_body(struct api_call *call, const json_t *args, const struct ta
 static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, json_t **ret_result)
 {
 	struct target t = {};
-	struct change c;
-	if (fetch_grant(call, args, &t) != 0 || check_body(call, args, &t) != 0)
-		return call->err.code;
-	int code = grant_edit_read(call, args, &t.who, keeps_omitted ? t.grant : nullptr, &c);
+	SCOPED(change_fini) struct change c = {};
+	TRY(fetch_grant(call, args, &t));
+	TRY(check_body(call, args, &t));
+	call->is_created = t.grant == nullptr;
+	const int code = grant_edit_read(call, args, &t.who, keeps_omitted ? t.grant : nullptr, &c);
 	// The model's sentences name the options of anantactl.
 	if (strcmp(call->err.field, "vip-prefixes") == 0)
 		error_rename_field(&call->err, "vip_prefixes");
 	if (strcmp(call->err.field, "max-dips") == 0)
 		error_rename_field(&call->err, "max_dips");
-	if (code == 0)
-		code = submit_grant(call, args, &t, &c, ret_result);
-	call->is_created = t.grant == nullptr;
-	change_fini(&c);
-	return code;
+	return code != 0 ? code : submit_grant(call, args, &t, &c, ret_result);
 }
 
 static int attempt_put(struct api_call *call, json_t *args, json_t **ret_result)
@@ -152,8 +144,7 @@ static int attempt_set(struct api_call *call, json_t *args, json_t **ret_result)
 static int attempt_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct target t = {};
-	if (fetch_grant(call, args, &t) != 0)
-		return call->err.code;
+	TRY(fetch_grant(call, args, &t));
 	struct change c = { .key = object_key_of_identity(OBJECT_GRANT, &t.who), .is_delete = true };
 	return submit_grant(call, args, &t, &c, ret_result);
 }

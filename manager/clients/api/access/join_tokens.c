@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/plan/edit.h"
 #include "manager/audit/object_json.h"
@@ -56,27 +57,22 @@ int join_tokens_read(struct api_call *call, json_t *args, struct token *ret_toke
 	return edit_read_seconds(call, args, "ttl", 1, TOKEN_TTL_MAX_S, &ret_token->ttl_s);
 }
 
-// The leader is known to run, and its own word gives the address at which other machines reach it.
+// Chooses the leader because it is known to run. The leader's own entry gives the address at which other machines reach
+// it.
 int join_tokens_find_leader_api(struct client *c, char *ret_api, struct error *err)
 {
-	struct store state = {};
+	SCOPED(store_fini) struct store state = {};
 	struct message reply;
-	int code = client_query(c, query_all(OBJECT_MANAGER, 0), &state, err);
-	if (code == 0)
-		code =
-			client_request(c, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply, err);
-	if (code == 0) {
-		const struct manager_info *leader = store_lookup_manager(&state, reply.cluster.id);
-		text_copy(ret_api, ENDPOINT_TEXT_BYTES, leader != nullptr ? leader->api : client_config_of(c)->managers[0]);
-	}
-	store_fini(&state);
-	return code;
+	TRY(client_query(c, query_all(OBJECT_MANAGER, 0), &state, err));
+	TRY(client_request(c, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply, err));
+	const struct manager_info *leader = store_lookup_manager(&state, reply.cluster.id);
+	text_copy(ret_api, ENDPOINT_TEXT_BYTES, leader != nullptr ? leader->api : client_config_of(c)->managers[0]);
+	return 0;
 }
 
 int join_tokens_draw(struct token *t, struct token_text *ret_text, struct error *err)
 {
-	if (token_text_draw(ret_text, err) != 0)
-		return err->code;
+	TRY(token_text_draw(ret_text, err));
 	memcpy(t->id, ret_text->id, sizeof t->id);
 	token_secret_hash(ret_text->secret, t->hash);
 	return 0;
@@ -84,18 +80,15 @@ int join_tokens_draw(struct token *t, struct token_text *ret_text, struct error 
 
 int join_tokens_complete(struct client *c, struct token *t, struct token_text *text, struct error *err)
 {
-	struct store state = {};
-	int code = client_query(c, query_name(OBJECT_TOKEN, QUERY_KEY, t->id, 0), &state, err);
-	const struct token *stored = code == 0 ? token_lookup(&state, t->id) : nullptr;
-	if (stored != nullptr) {
-		*t = *stored;
-		t->unknown = (struct unknown_fields){}; // they stay in the state
-		memcpy(text->pin, stored->pin, sizeof text->pin);
-	} else if (code == 0) {
-		code = error_set(err, ERR_NOT_FOUND, "token %s has expired already; give a longer lifetime", t->id);
-	}
-	store_fini(&state);
-	return code;
+	SCOPED(store_fini) struct store state = {};
+	TRY(client_query(c, query_name(OBJECT_TOKEN, QUERY_KEY, t->id, 0), &state, err));
+	const struct token *stored = token_lookup(&state, t->id);
+	if (stored == nullptr)
+		return error_set(err, ERR_NOT_FOUND, "token %s has expired already; give a longer lifetime", t->id);
+	*t = *stored;
+	t->unknown = (struct unknown_fields){}; // the state owns the unknown fields
+	memcpy(text->pin, stored->pin, sizeof text->pin);
+	return 0;
 }
 
 json_t *join_tokens_make_invitation(const struct token *t, const struct token_text *text, const char *manager)
@@ -116,20 +109,18 @@ static int create_token(struct api_call *call, json_t *args, json_t **ret_result
 	char manager[ENDPOINT_TEXT_BYTES];
 	struct token t;
 	struct token_text text;
-	if (join_tokens_read(call, args, &t) != 0 || join_tokens_find_leader_api(call->client, manager, &call->err) != 0 ||
-	    join_tokens_draw(&t, &text, &call->err) != 0)
-		return call->err.code;
+	TRY(join_tokens_read(call, args, &t));
+	TRY(join_tokens_find_leader_api(call->client, manager, &call->err));
+	TRY(join_tokens_draw(&t, &text, &call->err));
 	struct change put = { .key = object_key_of(OBJECT_TOKEN, &t), .token = &t };
 	struct submission s = { .changes = { 1, 1, &put } };
-	if (api_submit(call, args, &s) != 0)
-		return call->err.code;
+	TRY(api_submit(call, args, &s));
 	if (s.terms.is_dry_run) {
 		*ret_result = submission_result(&s, "created", json_object());
 		return 0;
 	}
 	const uint32_t wanted_s = t.ttl_s;
-	if (join_tokens_complete(call->client, &t, &text, &call->err) != 0)
-		return call->err.code;
+	TRY(join_tokens_complete(call->client, &t, &text, &call->err));
 	*ret_result = join_tokens_make_invitation(&t, &text, manager);
 	if (t.ttl_s < wanted_s)
 		json_object_set_new(*ret_result, "warnings",
@@ -154,11 +145,10 @@ static json_t *make_token(const struct store *state, struct token t, uint64_t no
 
 static int list_tokens(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	if (api_query(call, query_all(OBJECT_TOKEN, 0)) != 0 || api_query_more(call, query_all(OBJECT_STANDING, 0)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_all(OBJECT_TOKEN, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_STANDING, 0)));
 	struct leader_time now;
-	if (leader_time_fetch(call->client, &now, &call->err) != 0)
-		return call->err.code;
+	TRY(leader_time_fetch(call->client, &now, &call->err));
 	json_t *items = json_array();
 	for (uint32_t i = 0; i < call->state.tokens.n; i++) {
 		const struct token *t = store_at(&call->state.tokens, i);
@@ -180,15 +170,14 @@ static int read_id(struct api_call *call, const json_t *args, char ret_id[TOKEN_
 static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char id[TOKEN_ID_BYTES] = "";
-	if (read_id(call, args, id) != 0 || api_query(call, query_name(OBJECT_TOKEN, QUERY_KEY, id, 0)) != 0 ||
-	    api_query_more(call, query_all(OBJECT_STANDING, 0)) != 0)
-		return call->err.code;
+	TRY(read_id(call, args, id));
+	TRY(api_query(call, query_name(OBJECT_TOKEN, QUERY_KEY, id, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_STANDING, 0)));
 	const struct token *t = token_lookup(&call->state, id);
 	if (t == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "there is no token %s", id);
 	struct leader_time now;
-	if (leader_time_fetch(call->client, &now, &call->err) != 0)
-		return call->err.code;
+	TRY(leader_time_fetch(call->client, &now, &call->err));
 	*ret_result = make_token(&call->state, *t, now.state_ms);
 	return 0;
 }
@@ -196,12 +185,10 @@ static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 static int revoke_token(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct token t = { .is_revoked = true };
-	if (read_id(call, args, t.id) != 0)
-		return call->err.code;
+	TRY(read_id(call, args, t.id));
 	struct change put = { .key = object_key_of(OBJECT_TOKEN, &t), .token = &t };
 	struct submission s = { .changes = { 1, 1, &put } };
-	if (api_submit(call, args, &s) != 0)
-		return call->err.code;
+	TRY(api_submit(call, args, &s));
 	*ret_result = submission_result(&s, "revoked", json_pack("{s:s}", "token", t.id));
 	return 0;
 }

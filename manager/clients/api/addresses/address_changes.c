@@ -1,6 +1,7 @@
 // Attaches, stops and deletes addresses, and sets their policies.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/qualified_name.h"
 #include "common/model/value_text.h"
 #include "common/tls/credentials.h"
@@ -28,7 +29,7 @@ static bool may_ask(const struct api_call *call)
 
 // ---- attaching ----
 
-// The host knows which of its interfaces it needs itself. A host that is not connected checks the interface when it
+// Asks the host whether it needs the interface for itself. A host that is not connected checks the interface when it
 // gets the attachment.
 int addresses_check_interface(struct api_call *call, const struct dip_info *dip)
 {
@@ -45,19 +46,19 @@ int addresses_check_interface(struct api_call *call, const struct dip_info *dip)
 // A VM that is attached once more keeps the MAC that its host has seen. The agent does this, too.
 static int fetch_place(struct api_call *call, struct dip_info *dip)
 {
-	if (addresses_check_interface(call, dip) != 0 ||
-	    api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &dip->dip, WITH_POLICY | WITH_HOST)) != 0 ||
-	    (!dip_info_has_mac(dip) && api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, 0)) != 0))
-		return call->err.code;
+	TRY(addresses_check_interface(call, dip));
+	TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &dip->dip, WITH_POLICY | WITH_HOST)));
+	if (!dip_info_has_mac(dip))
+		TRY(api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, 0)));
 	store_complete_mac(&call->state, dip);
 	return 0;
 }
 
-// Names the groups that the DIP loses. A caller that may not see a group does not hear of it.
+// Names the groups that the DIP loses, except those that the caller may not see.
 static void warn_of_lost_groups(struct api_call *call, const struct dip_policy *old, const struct dip_policy *policy,
                                 json_t *result)
 {
-	struct store groups = {};
+	SCOPED(store_fini) struct store groups = {};
 	json_t *lost = json_array();
 	for (uint32_t i = 0; old != nullptr && i < old->n_groups; i++) {
 		bool is_kept = false;
@@ -69,11 +70,11 @@ static void warn_of_lost_groups(struct api_call *call, const struct dip_policy *
 	}
 	for (uint32_t i = 0; i < groups.groups.n; i++)
 		json_array_append_new(lost, json_string(((const struct security_group *)store_at(&groups.groups, i))->name));
-	store_fini(&groups);
 	body_warn_of_losses("the DIP", json_pack("{s:o}", "groups", lost), nullptr, result);
 }
 
-// Warns when the policy replaces a stricter one. That of a start is merged with the old one first, as the managers do.
+// Warns when the policy replaces a stricter one. The policy of a start is first merged with the old policy, as the
+// managers do.
 static void warn_of_lost(struct api_call *call, struct attachment *a, json_t *result)
 {
 	const struct store *state = &call->state;
@@ -89,7 +90,7 @@ static void warn_of_lost(struct api_call *call, struct attachment *a, json_t *re
 	warn_of_lost_groups(call, old, a->changes[1].policy, result);
 }
 
-// Those of an attachment's optional fields that are set. The value does not matter.
+// Returns an object with a key for each optional field that the attachment has set. The values do not matter.
 static json_t *list_options(const struct dip_info *dip, const struct dip_policy *policy)
 {
 	json_t *set = json_object();
@@ -104,51 +105,47 @@ static json_t *list_options(const struct dip_info *dip, const struct dip_policy 
 	return set;
 }
 
-// Unlike a start, a plain attachment keeps none of these. The policy stays only if the request names no part of it.
+// Warns of the optional fields that the address loses. Unlike a start, a plain attachment keeps no field that it omits.
+// The policy stays only if the request names no part of it.
 static void warn_of_omissions(const struct store *state, const struct attachment *a, const json_t *args, json_t *result)
 {
 	const struct dip_info *old = store_lookup_address(state, &a->changes[0].dip.dip);
 	if (old == nullptr)
 		return;
-	json_t *before = list_options(old, a->n > 1 ? store_lookup_policy(state, &old->dip) : nullptr);
-	json_t *warnings = json_array();
+	json_auto_t *before = list_options(old, a->n > 1 ? store_lookup_policy(state, &old->dip) : nullptr);
+	json_auto_t *warnings = json_array();
 	if (strcmp(old->vm, a->changes[0].dip.vm) != 0)
 		json_array_append_new(warnings, json_sprintf("VM %s on host %s loses the address", old->vm, old->host));
 	body_warn_of_omissions("the attachment", before, nullptr, args, warnings);
 	body_add_warnings(result, warnings);
-	json_decref(warnings);
-	json_decref(before);
 }
 
-static int attach(struct api_call *call, const json_t *args, enum move_step step, json_t **ret_result)
+static int submit_attachment(struct api_call *call, const json_t *args, enum move_step step, json_t **ret_result)
 {
-	struct attachment a;
+	SCOPED(attachment_fini) struct attachment a = {};
 	struct dip_info *dip = &a.changes[0].dip;
-	int code = attachment_read(args, step, &a, &call->err) != 0 ? api_bad_request(call) : 0;
+	if (attachment_read(args, step, &a, &call->err) != 0)
+		return api_bad_request(call);
 	struct submission s = { .changes = { a.n, a.n, a.changes } };
-	if (code == 0 && may_ask(call))
-		code = fetch_place(call, dip);
-	if (code == 0)
-		code = edit_submit(call, args, a.changes[0].key, &s);
-	if (code == 0) {
-		call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == nullptr;
-		*ret_result = make_result(&s, step == MOVE_PREPARE ? "prepared" : "attached", dip->host);
-		warn_of_lost(call, &a, *ret_result);
-		const struct network *network = network_cache_match(call->client, &dip->dip);
-		if (network != nullptr)
-			attachment_warn_of_name(&a, network->name, *ret_result);
-		if (step == MOVE_NONE)
-			warn_of_omissions(&call->state, &a, args, *ret_result);
-		if (step != MOVE_PREPARE)
-			address_warn_of_route(call, store_lookup_address(&call->state, &dip->dip), dip->host, *ret_result);
-	}
-	attachment_fini(&a);
-	return code;
+	if (may_ask(call))
+		TRY(fetch_place(call, dip));
+	TRY(edit_submit(call, args, a.changes[0].key, &s));
+	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == nullptr;
+	*ret_result = make_result(&s, step == MOVE_PREPARE ? "prepared" : "attached", dip->host);
+	warn_of_lost(call, &a, *ret_result);
+	const struct network *network = network_cache_match(call->client, &dip->dip);
+	if (network != nullptr)
+		attachment_warn_of_name(&a, network->name, *ret_result);
+	if (step == MOVE_NONE)
+		warn_of_omissions(&call->state, &a, args, *ret_result);
+	if (step != MOVE_PREPARE)
+		address_warn_of_route(call, store_lookup_address(&call->state, &dip->dip), dip->host, *ret_result);
+	return 0;
 }
 
 static int try_attach(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return attach(call, args, json_get_flag(args, "replace") ? MOVE_NONE : MOVE_START, ret_result);
+	return submit_attachment(call, args, json_get_flag(args, "replace") ? MOVE_NONE : MOVE_START, ret_result);
 }
 
 int addresses_attach(struct api_call *call, json_t *args, json_t **ret_result)
@@ -158,7 +155,7 @@ int addresses_attach(struct api_call *call, json_t *args, json_t **ret_result)
 
 static int try_prepare(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return attach(call, args, MOVE_PREPARE, ret_result);
+	return submit_attachment(call, args, MOVE_PREPARE, ret_result);
 }
 
 int addresses_prepare_move(struct api_call *call, json_t *args, json_t **ret_result)
@@ -177,7 +174,8 @@ static int read_names(struct api_call *call, const json_t *args, struct dip_info
 	return 0;
 }
 
-// The managers ignore the stop of another VM. A caller who has mistyped a name should hear of it.
+// Refuses a stop that names the wrong VM or host. The managers would ignore it, but a caller who has mistyped a name
+// should get an error.
 static int check_stop(const json_t *args, const struct dip_info *dip, const struct dip_info *asked, struct error *err)
 {
 	if (dip_info_is_shared(dip))
@@ -196,13 +194,14 @@ static int try_stop(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct dip_info *dip = may_ask(call) ? address_fetch(call, args, WITH_POLICY) : nullptr;
 	struct dip_info asked = dip != nullptr ? *dip : (struct dip_info){ .dip = json_get_addr(args, "dip") };
-	if (call->err.code != 0 || read_names(call, args, &asked) != 0 ||
-	    (dip != nullptr && check_stop(args, dip, &asked, &call->err) != 0))
+	if (call->err.code != 0)
 		return call->err.code;
+	TRY(read_names(call, args, &asked));
+	if (dip != nullptr)
+		TRY(check_stop(args, dip, &asked, &call->err));
 	struct change stop = change_of_step(&asked, asked.host, MOVE_STOP);
 	struct submission s = { .changes = { 1, 1, &stop } };
-	if (edit_submit(call, args, stop.key, &s) != 0)
-		return call->err.code;
+	TRY(edit_submit(call, args, stop.key, &s));
 	*ret_result = make_result(&s, "stopped", asked.host);
 	return 0;
 }
@@ -221,7 +220,7 @@ static json_t *find_vips(const struct store *state, const struct ip_addr *dip)
 	return vips;
 }
 
-// Their documents still name the DIP, which gets no new connections from now on.
+// Warns that the documents of these VIPs still name the DIP, which gets no new connections from now on.
 static json_t *warn_of_vips(const char *dip, const json_t *vips)
 {
 	char names[VIPS_NAMED * (IP_ADDR_TEXT_BYTES + 2) + 32] = "";
@@ -254,17 +253,16 @@ static int delete_address(struct api_call *call, json_t *args, bool must_be_shar
 	struct dip_info asked = { .dip = json_get_addr(args, "dip") };
 	struct change delete = { .key = object_key_of_addr(OBJECT_DIP, &asked.dip), .is_delete = true };
 	struct submission s = { .changes = { 1, 1, &delete } };
-	if (read_names(call, args, &asked) != 0 ||
-	    api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &asked.dip, WITH_POLICY)) != 0 ||
-	    api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &asked.dip, 0)) != 0)
-		return call->err.code;
+	TRY(read_names(call, args, &asked));
+	TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &asked.dip, WITH_POLICY)));
+	TRY(api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &asked.dip, 0)));
 	const struct dip_info *dip = store_lookup_address(&call->state, &asked.dip);
 	if (must_be_shared && (dip == nullptr || !dip_info_is_shared(dip)))
 		return error_set(&call->err, ERR_NOT_FOUND, "dip: %s is not a shared address", IP_ADDR_TEXT(&asked.dip));
 	const char *host = asked.host[0] != '\0' ? asked.host : nullptr;
-	if ((dip != nullptr && host != nullptr && confine_to_host(dip, host, &delete, &call->err) != 0) ||
-	    edit_submit(call, args, delete.key, &s) != 0)
-		return call->err.code;
+	if (dip != nullptr && host != nullptr)
+		TRY(confine_to_host(dip, host, &delete, &call->err));
+	TRY(edit_submit(call, args, delete.key, &s));
 	const bool stays =
 		dip != nullptr && !delete.is_delete && (strcmp(dip->host, asked.host) != 0 || dip->move.is_incoming);
 	json_t *vips = find_vips(&call->state, &asked.dip);
@@ -313,7 +311,8 @@ static json_t *warn_of_other_dips(const struct store *state, const struct dip_in
 	return warnings;
 }
 
-// The managers know only a hash of the group that they miss. A placer sees no groups, so for it all of them seem to be missing.
+// Puts the missing group's name into the error, since the managers know only its hash. A placer sees no groups, so all
+// groups would seem to be missing for that caller.
 static void name_missing_group(struct api_call *call, const json_t *names, const struct dip_policy *p)
 {
 	const struct query query = { .kind = OBJECT_GROUP, .by = QUERY_KEY, .n_addrs = p->n_groups, .addrs = p->groups };
@@ -356,14 +355,14 @@ static int submit_policy(struct api_call *call, const json_t *args, const struct
 
 static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct change put;
 	const struct dip_info *dip = address_fetch(call, args, WITH_POLICY);
-	if (dip == nullptr || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, WITH_POLICY)) != 0)
+	if (dip == nullptr)
 		return call->err.code;
-	int code = attachment_read_policy(args, store_lookup_policy(&call->state, &dip->dip), &put, &call->err);
-	code = code != 0 ? api_bad_request(call) : submit_policy(call, args, dip, &put, ret_result);
-	change_fini(&put);
-	return code;
+	TRY(api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, WITH_POLICY)));
+	SCOPED(change_fini) struct change put = {};
+	if (attachment_read_policy(args, store_lookup_policy(&call->state, &dip->dip), &put, &call->err) != 0)
+		return api_bad_request(call);
+	return submit_policy(call, args, dip, &put, ret_result);
 }
 
 int addresses_set(struct api_call *call, json_t *args, json_t **ret_result)

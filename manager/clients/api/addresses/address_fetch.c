@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/rpc/network_cache.h"
@@ -28,15 +29,15 @@ int address_fetch_holders(struct api_call *call, struct query holders, bool *is_
 	holders.by = QUERY_DIP;
 	for (uint32_t n = holders.n_addrs; n > 0; n -= holders.n_addrs, holders.addrs += holders.n_addrs) {
 		holders.n_addrs = n < QUERY_DIPS_MAX ? n : QUERY_DIPS_MAX;
-		if (api_query_more(call, holders) != 0)
-			return call->err.code;
+		TRY(api_query_more(call, holders));
 		if (holders.limit != 0 && client_next_cursor(call->client) != nullptr)
 			*is_cut = true;
 	}
 	return 0;
 }
 
-// Nobody remembers how a removed host was routed, so the new host stands for it. Without an answer there is no warning.
+// Returns true if routes do not follow the DIP from its first host. The state does not record how a removed host was
+// routed, so the new host stands in for it. Returns false if the query fails.
 static bool has_fixed_route(struct api_call *call, const char *first_host, const char *host)
 {
 	struct error err = {};
@@ -58,9 +59,9 @@ void address_warn_of_route(struct api_call *call, const struct dip_info *before,
 		store_lookup_host(&call->state, gone.name) == nullptr || store_lookup_mark(&call->state, &gone) != nullptr;
 	if (!is_gone || strcmp(gone.name, host) == 0 || !has_fixed_route(call, gone.name, host))
 		return;
-	json_t *warnings = json_pack("[o]", json_sprintf("the network routes %s to host %s, which is gone, so no packet "
-	                                                 "reaches the VM; route that address to host %s",
-	                                                 IP_ADDR_TEXT(&way), gone.name, host));
+	json_auto_t *warnings =
+		json_pack("[o]", json_sprintf("the network routes %s to host %s, which is gone, so no packet "
+	                                  "reaches the VM; route that address to host %s",
+	                                  IP_ADDR_TEXT(&way), gone.name, host));
 	body_add_warnings(result, warnings);
-	json_decref(warnings);
 }

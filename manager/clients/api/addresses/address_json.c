@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/facts/dip_health.h"
@@ -10,17 +11,19 @@
 
 int address_view_index(struct address_view *view, struct error *err)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < view->state->vips.n; i++) {
+	for (uint32_t i = 0; i < view->state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(view->state, i);
-		struct addr_list dips = {};
-		code = addr_list_of_dips(vip, &dips);
-		for (uint32_t k = 0; code == 0 && k < dips.n; k++)
-			if (store_lookup_address(view->state, &dips.items[k]) != nullptr)
-				code = addr_index_insert(&view->holders, addr_index_key_of_addr(&dips.items[k]), &vip->vip);
-		addr_list_fini(&dips);
+		SCOPED(addr_list_fini) struct addr_list dips = {};
+		if (addr_list_of_dips(vip, &dips) != 0)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		for (uint32_t k = 0; k < dips.n; k++) {
+			if (store_lookup_address(view->state, &dips.items[k]) == nullptr)
+				continue;
+			if (addr_index_insert(&view->holders, addr_index_key_of_addr(&dips.items[k]), &vip->vip) != 0)
+				return error_set(err, ERR_NO_MEMORY, "out of memory");
+		}
 	}
-	return code != 0 ? error_set(err, ERR_NO_MEMORY, "out of memory") : 0;
+	return 0;
 }
 
 static const char *name_or_null(const char *name)
@@ -43,7 +46,7 @@ static void put_port(json_t *row, const struct dip_info *dip)
 	json_object_set_new(row, "via", dip_info_has_via(dip) ? json_from_addr(&dip->via) : json_null());
 }
 
-// What the attachment has for DHCP, if anything.
+// Adds the attachment's DHCP settings, if it has any.
 static void put_dhcp(json_t *row, const struct dip_info *dip)
 {
 	const bool has_two = !ip_addr_is_unspecified(&dip->dns[1]);
@@ -63,7 +66,7 @@ json_t *address_json_make_attachment(const struct dip_info *dip)
 	return attachment;
 }
 
-// "pending": its agent has not heard of it yet.
+// Returns the address's state. "pending" means that the host's agent does not know the address yet.
 static const char *find_state(const struct store *state, const struct node_status *host, const struct dip_info *dip,
                               const struct dip_status *status)
 {
@@ -77,7 +80,7 @@ static const char *find_state(const struct store *state, const struct node_statu
 	return is_drained && strcmp(status->state, "attached") == 0 ? "draining" : status->state;
 }
 
-// Returns whether one of them probes the DIP.
+// Adds the VIPs that use the DIP. Returns true if any VIP probes the DIP.
 static bool put_vips(json_t *row, const struct address_view *view, const struct ip_addr *dip)
 {
 	json_t *vips = json_array();

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/model/node_state.h"
 #include "manager/clients/api/addresses/address_json.h"
@@ -21,22 +22,26 @@ enum {
 	LEADER_PAGES_MAX = 32,
 };
 
+static void release_view(struct address_view *view)
+{
+	addr_index_fini(&view->holders);
+}
+
 // ---- lists ----
 
 int addresses_list_all(struct api_call *call, const struct address_sink *sink)
 {
 	const struct store *state = &call->state;
-	struct address_view view = { .state = state, .hosts = &call->nodes };
-	if (api_query(call, query_all(OBJECT_DIP, sink->wants_policy ? WITH_POLICY : 0)) != 0 ||
-	    api_query_more(call, query_all(OBJECT_VIP, 0)) != 0 ||
-	    (sink->wants_policy && api_query_more(call, query_all(OBJECT_GROUP, 0)) != 0) ||
-	    client_get_hosts_of(call->client, state, &call->nodes, &call->err) != 0)
-		return call->err.code;
-	const int code = address_view_index(&view, &call->err);
-	for (uint32_t i = 0; code == 0 && i < (sink->wants_stopped ? store_n_addresses(state) : state->dips.n); i++)
+	SCOPED(release_view) struct address_view view = { .state = state, .hosts = &call->nodes };
+	TRY(api_query(call, query_all(OBJECT_DIP, sink->wants_policy ? WITH_POLICY : 0)));
+	TRY(api_query_more(call, query_all(OBJECT_VIP, 0)));
+	if (sink->wants_policy)
+		TRY(api_query_more(call, query_all(OBJECT_GROUP, 0)));
+	TRY(client_get_hosts_of(call->client, state, &call->nodes, &call->err));
+	TRY(address_view_index(&view, &call->err));
+	for (uint32_t i = 0; i < (sink->wants_stopped ? store_n_addresses(state) : state->dips.n); i++)
 		sink->take(address_json_make(&view, store_address(state, i)), sink->user);
-	addr_index_fini(&view.holders);
-	return code;
+	return 0;
 }
 
 // The leader selects by the narrowest filter.
@@ -57,7 +62,7 @@ static struct query choose_query(const json_t *args)
 	return query;
 }
 
-static bool passes(const json_t *args, const json_t *item)
+static bool matches_filters(const json_t *args, const json_t *item)
 {
 	static const char *const fields[] = { "vm", "host", "tenant", "state", "health" };
 	const char *prefix = json_get_text(args, "prefix");
@@ -73,8 +78,8 @@ static int fetch_view(struct api_call *call, struct ip_addr *dips, uint32_t n, s
 {
 	*ret_view = (struct address_view){ .state = &call->state, .hosts = &call->nodes, .n_vips_most = VIPS_NAMED_MAX };
 	const struct query holders = { .n_addrs = n, .addrs = dips, .limit = HOLDERS_MAX };
-	const int code = address_fetch_holders(call, holders, &ret_view->lacks_vips);
-	return code != 0 ? code : address_view_index(ret_view, &call->err);
+	TRY(address_fetch_holders(call, holders, &ret_view->lacks_vips));
+	return address_view_index(ret_view, &call->err);
 }
 
 // The traffic of a set of DIPs.
@@ -86,6 +91,11 @@ struct dip_sums {
 		struct traffic_counts counts;
 	} * items; // in the order of `dips`
 };
+
+static void dip_sums_fini(struct dip_sums *sums)
+{
+	memory_free(sums->items);
+}
 
 static void add_traffic_row(const struct traffic_row *row, const char *host, void *user)
 {
@@ -123,63 +133,56 @@ static json_t *make_traffic(const json_t *item, const struct dip_sum *sum, uint6
 static int add_items(struct api_call *call, const json_t *args, json_t *items, char next[NAME_BYTES])
 {
 	const size_t limit = json_get_number(args, "limit");
-	struct address_view view = {};
-	struct addr_list dips = {};
-	struct dip_sums sums = { .dips = &dips };
-	int code = client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err);
-	for (uint32_t i = 0; code == 0 && i < store_n_addresses(&call->state); i++)
+	SCOPED(release_view) struct address_view view = {};
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	SCOPED(dip_sums_fini) struct dip_sums sums = { .dips = &dips };
+	TRY(client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err));
+	for (uint32_t i = 0; i < store_n_addresses(&call->state); i++)
 		if (addr_list_append(&dips, &store_address(&call->state, i)->dip) != 0)
-			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+			return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	addr_list_make_set(&dips);
-	if (code == 0)
-		code = fetch_view(call, dips.items, dips.n, &view);
-	if (code == 0 && dips.n > 0 && json_get_flag(args, "traffic"))
-		code = fetch_traffic(call, &sums);
-	for (uint32_t i = 0; code == 0 && i < dips.n; i++) {
+	TRY(fetch_view(call, dips.items, dips.n, &view));
+	if (dips.n > 0 && json_get_flag(args, "traffic"))
+		TRY(fetch_traffic(call, &sums));
+	for (uint32_t i = 0; i < dips.n; i++) {
 		if (limit != 0 && json_array_size(items) == limit) {
 			ip_addr_format(&dips.items[i], next);
 			break;
 		}
-		json_t *item = address_json_make(&view, store_lookup_address(&call->state, &dips.items[i]));
+		json_auto_t *item = address_json_make(&view, store_lookup_address(&call->state, &dips.items[i]));
 		if (sums.items != nullptr)
 			json_object_set_new(item, "traffic", make_traffic(item, &sums.items[i], sums.sampled_ms));
-		if (passes(args, item))
+		if (matches_filters(args, item))
 			json_array_append(items, item);
-		json_decref(item);
 	}
-	addr_index_fini(&view.holders);
-	memory_free(sums.items);
-	addr_list_fini(&dips);
-	node_list_fini(&call->nodes);
-	return code;
+	node_list_fini(&call->nodes); // the next page has other hosts
+	return 0;
 }
 
 int addresses_list(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char next[NAME_BYTES];
 	const size_t limit = json_get_number(args, "limit");
-	json_t *items = json_array();
-	json_t *step = json_incref(args);
-	int code = 0;
-	bool goes_on = true;
-	for (size_t n_searched = 0; goes_on;) {
-		code = page_query(call, step, choose_query(args), next);
-		if (code == 0)
-			code = add_items(call, args, items, next);
+	json_auto_t *items = json_array();
+	json_auto_t *step = json_incref(args);
+	for (size_t n_searched = 0;;) {
+		TRY(page_query(call, step, choose_query(args), next));
+		TRY(add_items(call, args, items, next));
 		const uint32_t n = store_n_addresses(&call->state);
 		n_searched += n;
-		goes_on = code == 0 && next[0] != '\0' && json_array_size(items) < limit && n_searched < SEARCHED_MAX &&
-		          n == json_get_number(step, "limit");
+		if (next[0] == '\0' || json_array_size(items) >= limit || n_searched >= SEARCHED_MAX ||
+		    n != json_get_number(step, "limit"))
+			break;
 		json_decref(step);
-		step = goes_on ? json_pack("{s:s, s:i}", "cursor", next, "limit", QUERY_DIPS_MAX) : nullptr;
+		step = json_pack("{s:s, s:i}", "cursor", next, "limit", QUERY_DIPS_MAX);
 	}
-	*ret_result = page_make(items, next);
-	return code;
+	*ret_result = page_make(TAKE(items), next);
+	return 0;
 }
 
 // ---- one address ----
 
-// Null: the host does not answer.
+// Lists the packets that the host has refused for the DIP. Returns JSON null if the host does not answer.
 static json_t *make_refusals(const struct node_list *hosts, const struct ip_addr *dip)
 {
 	if (hosts->n == 0 || node_state_parse(hosts->items[0].state) == NODE_UNREACHABLE)
@@ -219,16 +222,16 @@ static json_t *make_details(const struct address_view *view, const struct dip_in
 int addresses_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct dip_info *dip = address_fetch(call, args, WITH_GROUPS);
-	if (dip == nullptr || (!dip->is_stopped && client_ask_interface(call->client, dip->host, dip->interface,
-	                                                                &call->nodes, &call->err) != 0))
+	if (dip == nullptr)
 		return call->err.code;
-	struct address_view view;
+	if (!dip->is_stopped)
+		TRY(client_ask_interface(call->client, dip->host, dip->interface, &call->nodes, &call->err));
+	SCOPED(release_view) struct address_view view = {};
 	struct ip_addr addr = dip->dip;
 	const int code = fetch_view(call, &addr, 1, &view);
 	if (code == 0)
 		*ret_result = make_details(&view, dip);
 	edit_set_etag(call, object_key_of(OBJECT_DIP, dip));
-	addr_index_fini(&view.holders);
 	return code;
 }
 

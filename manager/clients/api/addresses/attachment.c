@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/qualified_name.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/plan/body.h"
@@ -51,8 +52,10 @@ static int read_policy(const json_t *args, struct dip_policy *p, struct error *e
 		                 p->tenant);
 	if (tenant != nullptr && !text_copy(p->tenant, sizeof p->tenant, tenant))
 		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	if (groups != nullptr && (edit_check_words(args, "groups", err) != 0 || read_groups(groups, p, err) != 0))
-		return err->code;
+	if (groups != nullptr) {
+		TRY(edit_check_words(args, "groups", err));
+		TRY(read_groups(groups, p, err));
+	}
 	const int code = dip_policy_validate(p, err);
 	if (code != 0 && strcmp(err->field, "egress-pps") == 0) // the model names the option
 		error_rename_field(err, "egress_pps");
@@ -69,13 +72,13 @@ static int read_policy_of(const struct ip_addr *dip, const json_t *args, const s
 	*ret_change = (struct change){ .key = object_key_of_addr(OBJECT_DIP_POLICY, &none.dip), .policy = p };
 	if (p == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	const int code = read_policy(args, p, err);
-	if (code == 0 && fields_equal(&dip_policy_record, p, &none)) {
+	TRY(read_policy(args, p, err));
+	if (fields_equal(&dip_policy_record, p, &none)) {
 		object_destroy(OBJECT_DIP_POLICY, p);
 		ret_change->policy = nullptr;
 		ret_change->is_delete = true;
 	}
-	return code;
+	return 0;
 }
 
 int attachment_read_policy(const json_t *args, const struct dip_policy *old, struct change *ret_change,
@@ -100,7 +103,7 @@ int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES]
 		path, NAME_BYTES - 1);
 }
 
-// "ADDRESS/LENGTH".
+// Parses "ADDRESS/LENGTH".
 static int read_gateway(const char *given, struct dip_info *dip, struct error *err)
 {
 	struct ip_prefix p;
@@ -115,9 +118,8 @@ static int read_port(const json_t *args, struct dip_info *dip, struct error *err
 {
 	dip->via = json_get_addr(args, "via");
 	dip->move.takes_interface = json_get_flag(args, "take_interface");
-	if (attachment_read_interface(args, dip->interface, err) != 0 ||
-	    edit_read_pair(args, "dns", "at most two servers", dip->dns, err) != 0)
-		return ERR_INVALID;
+	TRY(attachment_read_interface(args, dip->interface, err));
+	TRY(edit_read_pair(args, "dns", "at most two servers", dip->dns, err));
 	if (json_given(args, "gateway") != nullptr && read_gateway(json_get_text(args, "gateway"), dip, err) != 0)
 		return error_prefix(err, "gateway: ");
 	if (json_given(args, "mac") != nullptr && mac_parse(json_get_text(args, "mac"), dip->mac, err) != 0)
@@ -129,8 +131,8 @@ static int read_membership(const json_t *args, struct dip_info *dip, struct erro
 {
 	char name[NAME_BYTES];
 	char tenant[NAME_BYTES];
-	if (edit_read_name(args, "network", name, err) != 0 || edit_read_name(args, "tenant", tenant, err) != 0)
-		return ERR_INVALID;
+	TRY(edit_read_name(args, "network", name, err));
+	TRY(edit_read_name(args, "tenant", tenant, err));
 	dip->move.network = network_id(tenant, name);
 	if (json_given(args, "address") == nullptr)
 		return 0;
@@ -144,7 +146,7 @@ static int read_membership(const json_t *args, struct dip_info *dip, struct erro
 json_t *attachment_make_member(const json_t *args, const struct member_address members[2])
 {
 	json_t *addresses = json_array();
-	json_t *warnings = json_array();
+	json_auto_t *warnings = json_array();
 	for (int i = 0; i < 2; i++) {
 		if (!ip_addr_is_unspecified(&members[i].address))
 			json_array_append_new(addresses, json_from_addr(&members[i].address));
@@ -156,7 +158,6 @@ json_t *attachment_make_member(const json_t *args, const struct member_address m
 	                           json_get_text(args, "tenant"), "addresses", addresses);
 	if (json_array_size(warnings) > 0)
 		json_object_set(result, "warnings", warnings);
-	json_decref(warnings);
 	return result;
 }
 
@@ -165,9 +166,8 @@ void attachment_warn_of_name(const struct attachment *a, const char *network, js
 	const struct dip_info *dip = &a->changes[0].dip;
 	if (dip->move.step != MOVE_NONE && dip->move.step != MOVE_START)
 		return;
-	json_t *warnings = json_pack("[o*]", member_dns_warn("vm", dip->vm, network));
+	json_auto_t *warnings = json_pack("[o*]", member_dns_warn("vm", dip->vm, network));
 	body_add_warnings(result, warnings);
-	json_decref(warnings);
 }
 
 int attachment_read(const json_t *args, enum move_step step, struct attachment *ret_attachment, struct error *err)
@@ -177,12 +177,14 @@ int attachment_read(const json_t *args, enum move_step step, struct attachment *
 	memset(a, 0, sizeof *a);
 	dip->dip = json_get_addr(args, "dip");
 	dip->move.step = (uint8_t)step;
-	if (json_given(args, "network") != nullptr && read_membership(args, dip, err) != 0)
-		return ERR_INVALID;
+	if (json_given(args, "network") != nullptr)
+		TRY(read_membership(args, dip, err));
 	a->changes[a->n++].key = object_key_of_addr(OBJECT_DIP, &dip->dip);
-	if ((json_given(args, "host") != nullptr && edit_read_name(args, "host", dip->host, err) != 0) ||
-	    edit_read_name(args, "vm", dip->vm, err) != 0 || (step != MOVE_STOP && read_port(args, dip, err) != 0))
-		return ERR_INVALID;
+	if (json_given(args, "host") != nullptr)
+		TRY(edit_read_name(args, "host", dip->host, err));
+	TRY(edit_read_name(args, "vm", dip->vm, err));
+	if (step != MOVE_STOP)
+		TRY(read_port(args, dip, err));
 	return attachment_has_policy(args) ? read_policy_of(&dip->dip, args, nullptr, &a->changes[a->n++], err) : 0;
 }
 

@@ -1,4 +1,5 @@
 // Drains and undrains single DIPs.
+#include "common/base/scope.h"
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/api/addresses/drain_plan.h"
 #include "manager/clients/api/facts/dip_health.h"
@@ -17,8 +18,7 @@ static int read_target(struct api_call *call, const json_t *args, struct target 
 	t->key = object_key_of_addr(OBJECT_DRAIN, &t->dip);
 	if (json_given(args, "vip") == nullptr)
 		return 0;
-	if (vip_find_addr(call, json_get_text(args, "vip"), &t->vip) != 0)
-		return call->err.code;
+	TRY(vip_find_addr(call, json_get_text(args, "vip"), &t->vip));
 	ip_addr_format(&t->vip, t->key.name);
 	const int code = api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &t->vip, WITH_NETWORK));
 	if (code != 0 && code != ERR_DENIED) // the right to drain does not need the right to read
@@ -38,24 +38,24 @@ static json_t *make_result(const struct submission *s, const char *what, const s
 
 static int add_plan(struct api_call *call, struct target *t, json_t *result)
 {
-	const int code = api_query(call, t->key.name[0] != '\0' ? query_addr(OBJECT_VIP, QUERY_KEY, &t->vip, WITH_DIPS)
-	                                                        : query_addr(OBJECT_VIP, QUERY_DIP, &t->dip, WITH_DIPS));
+	if (t->key.name[0] != '\0')
+		TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &t->vip, WITH_DIPS)));
+	else
+		TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_DIP, &t->dip, WITH_DIPS)));
 	drain_plan_begin(result);
-	for (uint32_t i = 0; code == 0 && i < call->state.vips.n; i++)
+	for (uint32_t i = 0; i < call->state.vips.n; i++)
 		drain_plan_add_endpoints(result, &call->state, store_vip(&call->state, i),
 		                         &(struct addr_list){ 1, 1, &t->dip });
-	return code;
+	return 0;
 }
 
 int addresses_drain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct target t;
-	if (read_target(call, args, &t) != 0)
-		return call->err.code;
+	TRY(read_target(call, args, &t));
 	struct change put = { .key = t.key };
 	struct submission s = { .changes = { 1, 1, &put } };
-	if (api_submit(call, args, &s) != 0)
-		return call->err.code;
+	TRY(api_submit(call, args, &s));
 	*ret_result = make_result(&s, "drained", &t);
 	return s.terms.is_dry_run ? add_plan(call, &t, *ret_result) : 0;
 }
@@ -65,15 +65,14 @@ int addresses_show_drain(struct api_call *call, json_t *args, json_t **ret_resul
 	struct target t;
 	struct drain_facts facts = { .state = &call->state };
 	enum drain_end end;
-	if (read_target(call, args, &t) != 0 || api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &t.dip, 0)) != 0 ||
-	    api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &t.dip, 0)) != 0)
-		return call->err.code;
+	TRY(read_target(call, args, &t));
+	TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &t.dip, 0)));
+	TRY(api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &t.dip, 0)));
 	const struct dip_info *dip = store_lookup_dip(&call->state, &t.dip);
 	if (store_lookup_address(&call->state, &t.dip) == nullptr && call->state.vips.n == 0)
 		return address_refuse_unknown(call, &t.dip);
-	if (drain_lookup(&call->state, &t.dip, &t.vip) != nullptr &&
-	    drain_ask(call, args, dip != nullptr ? dip->host : nullptr, &facts) != 0)
-		return call->err.code;
+	if (drain_lookup(&call->state, &t.dip, &t.vip) != nullptr)
+		TRY(drain_ask(call, args, dip != nullptr ? dip->host : nullptr, &facts));
 	*ret_result = drain_make_progress(&facts, &t.dip, &t.vip, &end);
 	return 0;
 }
@@ -111,16 +110,13 @@ static int list_undrains(const struct store *state, const struct target *t, stru
 int addresses_undrain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct target t;
-	struct submission s = {};
-	if (read_target(call, args, &t) != 0 || api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &t.dip, 0)) != 0)
-		return call->err.code;
-	int code = list_undrains(&call->state, &t, &s.changes, &call->err);
-	if (code == 0)
-		code = api_submit(call, args, &s);
-	if (code == 0) {
-		*ret_result = make_result(&s, "undrained", &t);
-		warn_of_other_drain(&call->state, &t, *ret_result);
-	}
-	change_list_fini(&s.changes);
-	return code;
+	TRY(read_target(call, args, &t));
+	TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &t.dip, 0)));
+	SCOPED(change_list_fini) struct change_list undrains = {};
+	TRY(list_undrains(&call->state, &t, &undrains, &call->err));
+	struct submission s = { .changes = undrains };
+	TRY(api_submit(call, args, &s));
+	*ret_result = make_result(&s, "undrained", &t);
+	warn_of_other_drain(&call->state, &t, *ret_result);
+	return 0;
 }

@@ -1,5 +1,6 @@
 #include "manager/clients/api/addresses/drain_progress.h"
 
+#include "common/base/scope.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/rpc/leader_time.h"
 
@@ -12,19 +13,16 @@ int drain_ask(struct api_call *call, const json_t *args, const char *host, struc
 {
 	const uint64_t version = drain_version(call, args);
 	struct leader_time now;
-	if (leader_time_fetch(call->client, &now, &call->err) != 0)
-		return call->err.code;
+	TRY(leader_time_fetch(call->client, &now, &call->err));
 	struct drain_facts f = { .state = &call->state, .is_settled = true, .now_ms = now.state_ms };
 	struct node_list *nodes = &call->nodes;
-	if (client_list_nodes(call->client, &(struct nodes_request){ .role = ROLE_MUX, .detail = DETAIL_BRIEF }, nodes,
-	                      &call->err) != 0)
-		return call->err.code;
+	TRY(client_list_nodes(call->client, &(struct nodes_request){ .role = ROLE_MUX, .detail = DETAIL_BRIEF }, nodes,
+	                      &call->err));
 	for (uint32_t i = 0; i < nodes->n; i++)
 		f.is_settled &= node_is_unreachable(&nodes->items[i]) || nodes->items[i].version >= version;
 	node_list_fini(nodes);
 	if (host != nullptr) {
-		if (client_get_nodes(call->client, ROLE_AGENT, host, nodes, &call->err) != 0)
-			return call->err.code;
+		TRY(client_get_nodes(call->client, ROLE_AGENT, host, nodes, &call->err));
 		f.host = node_list_lookup(nodes, ROLE_AGENT, host);
 		f.is_settled &= f.host != nullptr && f.host->version >= version;
 	}
@@ -55,8 +53,8 @@ const char *drain_end_name(enum drain_end end)
 }
 
 struct holders {
-	uint32_t drain_s; // the longest of the VIPs that the drain is of
-	const struct ip_addr *other; // one of the rest that sends new connections
+	uint32_t drain_s; // the longest drain time of the VIPs that the drain applies to
+	const struct ip_addr *other; // another VIP that still sends new connections to the DIP
 };
 
 static struct holders find_holders(const struct store *state, const struct ip_addr *dip, const struct ip_addr *meant)

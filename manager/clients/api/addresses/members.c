@@ -1,10 +1,12 @@
 // Starts, moves and stops a VM by its name and network. The managers find or allocate its addresses.
+#include "common/base/scope.h"
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/api/addresses/attachment.h"
 #include "manager/clients/rpc/network_cache.h"
 #include "manager/clients/documents/network_json.h"
 
-// An address that was typed as ADDRESS%NETWORK has arrived as its DIP.
+// Turns the DIP back into the member's private address. An address that was typed as ADDRESS%NETWORK arrives here as
+// its DIP.
 static void restore_address(struct client *c, struct attachment *a)
 {
 	struct dip_info *dip = &a->changes[0].dip;
@@ -22,24 +24,22 @@ static void restore_address(struct client *c, struct attachment *a)
 static int submit_step(struct api_call *call, const json_t *args, enum move_step step, const char *what,
                        json_t **ret_result)
 {
-	struct attachment a;
-	int code = attachment_read(args, step, &a, &call->err) != 0 ? api_bad_request(call) : 0;
+	SCOPED(attachment_fini) struct attachment a = {};
+	if (attachment_read(args, step, &a, &call->err) != 0)
+		return api_bad_request(call);
+	if (step != MOVE_STOP)
+		TRY(addresses_check_interface(call, &a.changes[0].dip));
+	restore_address(call->client, &a);
 	struct submission s = { .changes = { a.n, a.n, a.changes }, .wants_members = true };
-	if (code == 0 && step != MOVE_STOP)
-		code = addresses_check_interface(call, &a.changes[0].dip);
-	if (code == 0) {
-		restore_address(call->client, &a);
-		code = api_submit(call, args, &s);
-	}
-	if (code == 0) {
-		*ret_result = submission_result(&s, what, attachment_make_member(args, s.members));
-		attachment_warn_of_name(&a, json_get_text(args, "network"), *ret_result);
-	}
+	const int code = api_submit(call, args, &s);
 	const bool is_unknown = code == ERR_NOT_FOUND && strcmp(call->err.field, "network") == 0;
 	if (is_unknown && step != MOVE_PREPARE) // a move gets the same error for a VM that does not run
 		network_json_refuse_unknown(args, &call->err);
-	attachment_fini(&a);
-	return code;
+	if (code != 0)
+		return code;
+	*ret_result = submission_result(&s, what, attachment_make_member(args, s.members));
+	attachment_warn_of_name(&a, json_get_text(args, "network"), *ret_result);
+	return 0;
 }
 
 int addresses_start_member(struct api_call *call, json_t *args, json_t **ret_result)

@@ -1,6 +1,7 @@
 // Shows and cancels live moves (common/model/objects/dip_move.h), and makes cold ones.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/addresses/address_json.h"
 #include "manager/clients/api/addresses/addresses.h"
@@ -32,8 +33,7 @@ int addresses_list_moves(struct api_call *call, json_t *args, json_t **ret_resul
 	char next[NAME_BYTES];
 	const char *host = json_get_text(args, "host");
 	const char *state = json_get_text(args, "state");
-	if (page_query(call, args, query_name(OBJECT_DIP, host[0] != '\0' ? QUERY_HOST : QUERY_MOVING, host, 0), next) != 0)
-		return call->err.code;
+	TRY(page_query(call, args, query_name(OBJECT_DIP, host[0] != '\0' ? QUERY_HOST : QUERY_MOVING, host, 0), next));
 	json_t *items = json_array();
 	for (uint32_t i = 0; i < call->state.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&call->state, i);
@@ -54,8 +54,7 @@ int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result
 	if (m->is_incoming) {
 		const uint64_t prepared = m->number >> MOVE_SWITCH_BITS;
 		const uint64_t given = json_get_number(args, "version");
-		if (client_ask_interface(call->client, m->other_host, m->other_interface, &call->nodes, &call->err) != 0)
-			return call->err.code;
+		TRY(client_ask_interface(call->client, m->other_host, m->other_interface, &call->nodes, &call->err));
 		blocker = node_find_move_obstacle(node_list_lookup(&call->nodes, ROLE_AGENT, m->other_host),
 		                                  given > prepared ? given : prepared);
 	}
@@ -80,8 +79,7 @@ static int try_cancel(struct api_call *call, json_t *args, json_t **ret_result)
 		                 dip->host);
 	struct change leave = change_of_step(dip, dip->move.other_host, MOVE_LEAVE);
 	struct submission s = { .changes = { 1, 1, &leave } };
-	if (edit_submit(call, args, leave.key, &s) != 0)
-		return call->err.code;
+	TRY(edit_submit(call, args, leave.key, &s));
 	*ret_result = submission_result(&s, "cancelled",
 	                                json_pack("{s:o, s:s}", "dip", json_from_addr(&dip->dip), "host", leave.dip.host));
 	return 0;
@@ -106,8 +104,8 @@ static bool is_in_network(const struct store *state, const struct network_name *
 	return n != nullptr && network_find_block(n, dip) >= 0;
 }
 
-// Names of VMs need not be unique, and a VM may have several interfaces: "dip" or "network" tells them apart. NULL
-// after a failure.
+// Returns a DIP of the VM, or nullptr after a failure. Names of VMs need not be unique, and a VM may have several
+// interfaces, so "dip" or "network" tells them apart.
 static const struct dip_info *find_vm(struct api_call *call, const json_t *args)
 {
 	const char *vm = json_get_text(args, "vm");
@@ -150,13 +148,13 @@ static const struct dip_info *find_vm(struct api_call *call, const json_t *args)
 	return found;
 }
 
-// All DIPs of the interface, in one command.
+// Lists the steps that move all DIPs of the interface in one command.
 static int list_steps(const struct store *state, const struct dip_info *from, const struct dip_info *to,
                       struct change_list *changes, json_t *dips)
 {
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
-		if (!is_at_same_port(dip, from) || dip_info_is_shared(dip)) // that follows its holder
+		if (!is_at_same_port(dip, from) || dip_info_is_shared(dip)) // a shared address follows its holder
 			continue;
 		struct change steps[] = { change_of_step(dip, to->host, MOVE_PREPARE),
 			                      change_of_step(dip, to->host, MOVE_SWITCH),
@@ -177,30 +175,27 @@ static int try_move_cold(struct api_call *call, json_t *args, json_t **ret_resul
 	struct dip_info to = {};
 	if (attachment_read_interface(args, to.interface, &call->err) != 0)
 		return api_bad_request(call);
-	if (api_query(call, query_name(OBJECT_HOST, QUERY_KEY, host, 0)) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_name(OBJECT_HOST, QUERY_KEY, host, 0)));
 	if (!text_copy(to.host, sizeof to.host, host) || store_lookup_host(&call->state, host) == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "host: no host \"%.80s\" is known", host);
 	const struct dip_info *from = find_vm(call, args);
-	if (from == nullptr || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, from->host, WITH_HOST)) != 0)
+	if (from == nullptr)
 		return call->err.code;
-	struct submission s = {};
-	json_t *dips = json_array();
-	const int code = list_steps(&call->state, from, &to, &s.changes, dips) != 0
-	                     ? error_set(&call->err, ERR_NO_MEMORY, "out of memory")
-	                     : edit_submit(call, args, object_key_of(OBJECT_DIP, from), &s);
-	if (code == 0)
-		*ret_result = submission_result(
-			&s, "moved",
-			json_pack("{s:s, s:s, s:s, s:O}", "vm", from->vm, "from", from->host, "host", host, "dips", dips));
-	for (uint32_t i = 0; code == 0 && i < s.changes.n; i++) {
-		const struct dip_info *step = &s.changes.items[i].dip;
+	TRY(api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, from->host, WITH_HOST)));
+	SCOPED(change_list_fini) struct change_list steps = {};
+	json_auto_t *dips = json_array();
+	if (list_steps(&call->state, from, &to, &steps, dips) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	struct submission s = { .changes = steps };
+	TRY(edit_submit(call, args, object_key_of(OBJECT_DIP, from), &s));
+	*ret_result = submission_result(
+		&s, "moved", json_pack("{s:s, s:s, s:s, s:O}", "vm", from->vm, "from", from->host, "host", host, "dips", dips));
+	for (uint32_t i = 0; i < steps.n; i++) {
+		const struct dip_info *step = &steps.items[i].dip;
 		if (step->move.step == MOVE_PREPARE)
 			address_warn_of_route(call, store_lookup_dip(&call->state, &step->dip), host, *ret_result);
 	}
-	json_decref(dips);
-	change_list_fini(&s.changes);
-	return code;
+	return 0;
 }
 
 int addresses_move_cold(struct api_call *call, json_t *args, json_t **ret_result)

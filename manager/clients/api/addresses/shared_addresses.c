@@ -1,6 +1,7 @@
 // Shares an address between VMs, and ends that (common/model/objects/dip_sharing.h).
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/api/names/vm_lookup.h"
@@ -11,8 +12,7 @@ static int find_vm(struct api_call *call, const char *name, const struct ip_addr
 {
 	if (!vm_name_parse(name, &(struct vm_name){}))
 		return api_refuse(call, "between: \"%.80s\" is neither an address nor the name of a VM", name);
-	if (vm_lookup_fetch(call->client, name, &call->state, &call->err) != 0)
-		return call->err.code;
+	TRY(vm_lookup_fetch(call->client, name, &call->state, &call->err));
 	const struct network *network = network_cache_match(call->client, address);
 	const struct vm_scope in = { &call->state, vm_family_of(address), .network = network,
 		                         .is_outside_networks = network == nullptr, .prefers_running = true };
@@ -22,18 +22,17 @@ static int find_vm(struct api_call *call, const char *name, const struct ip_addr
 static int read_sharers(struct api_call *call, const json_t *between, struct dip_info *dip)
 {
 	struct ip_addr mapped;
-	int code = 0;
-	for (size_t i = 0; code == 0 && i < json_array_size(between); i++) {
+	for (size_t i = 0; i < json_array_size(between); i++) {
 		const char *word = json_string_value(json_array_get(between, i));
 		struct ip_addr *sharer = &dip->sharing.sharers[dip->sharing.n_sharers++];
 		if (typed_addr_parse(word, sharer, nullptr) != 0)
-			code = find_vm(call, word, &dip->dip, sharer);
+			TRY(find_vm(call, word, &dip->dip, sharer));
 		// A member may be named by its private address alone.
 		const struct network *n = network_cache_match(call->client, &dip->dip);
 		if (n != nullptr && network_find_block(n, sharer) < 0 && network_to_dip(n, sharer, &mapped))
 			*sharer = mapped;
 	}
-	return code;
+	return 0;
 }
 
 // A claim needs a leader, and fewer than three managers have none after the loss of the wrong machine.
@@ -67,10 +66,9 @@ static int try_share(struct api_call *call, json_t *args, json_t **ret_result)
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &address),
 		                  .dip = { .dip = address, .sharing.step = SHARING_SET } };
 	struct submission s = { .changes = { 1, 1, &put } };
-	if (api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &address, WITH_POLICY)) != 0 ||
-	    read_sharers(call, json_object_get(args, "between"), &put.dip) != 0 ||
-	    edit_submit(call, args, put.key, &s) != 0)
-		return call->err.code;
+	TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &address, WITH_POLICY)));
+	TRY(read_sharers(call, json_object_get(args, "between"), &put.dip));
+	TRY(edit_submit(call, args, put.key, &s));
 	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &address) == nullptr;
 	*ret_result = submission_result(&s, "shared", json_pack("{s:o}", "dip", json_from_addr(&address)));
 	if (put.dip.sharing.n_sharers > 1)

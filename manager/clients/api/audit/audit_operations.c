@@ -3,7 +3,7 @@
 #include "manager/clients/api/audit/audit_walk.h"
 #include "manager/clients/api/audit/audit_window.h"
 
-static int take(const char *key, const char *line, json_t *record, void *window, struct error *err)
+static int add_to_window(const char *key, const char *line, json_t *record, void *window, struct error *err)
 {
 	audit_window_offer(window, key, record, strlen(line));
 	return 0;
@@ -12,7 +12,7 @@ static int take(const char *key, const char *line, json_t *record, void *window,
 static int list_records(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct audit_window window;
-	struct audit_walk walk = { .take = take, .user = &window };
+	struct audit_walk walk = { .take = add_to_window, .user = &window };
 	const uint32_t limit = (uint32_t)json_get_number(args, "limit");
 	int code = audit_walk_select(&walk, args, &call->err);
 	if (code == 0)

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "manager/audit/audit_key.h"
@@ -12,13 +13,13 @@
 
 #define DEFAULT_SINCE "24h"
 
-// Of one manager.
+// The state of reading one manager's record.
 struct reading {
 	struct audit_walk *walk;
-	char *rest; // of a line that goes on in the next page
+	char *rest; // the start of a line that continues in the next page
 	size_t n_rest;
 	uint32_t n_damaged;
-	struct error problem; // of the manager
+	struct error problem; // why the manager's record could not be read
 };
 
 static int read_who(const char *who, struct audit_page *wanted, struct error *err)
@@ -66,7 +67,7 @@ static bool has_field(const json_t *record, const char *name, const char *wanted
 	return wanted == nullptr || strcmp(json_get_text(record, name), wanted) == 0;
 }
 
-// Spares most lines the parser.
+// Returns false if the line cannot contain the wanted text, so that most lines need not be parsed.
 static bool may_have(const char *line, const char *wanted)
 {
 	return wanted == nullptr || strpbrk(wanted, "\"\\") != nullptr || strstr(line, wanted) != nullptr;
@@ -76,17 +77,15 @@ static int take_line(struct reading *r, const char *line, struct error *err)
 {
 	const struct audit_walk *w = r->walk;
 	char key[AUDIT_KEY_BYTES];
-	int code = 0;
 	if (!audit_key_is_wanted(audit_key_of(line, key), &w->wanted) || !may_have(line, w->what) ||
 	    !may_have(line, w->object))
 		return 0;
-	json_t *record = json_loads(line, 0, nullptr);
+	json_auto_t *record = json_loads(line, 0, nullptr);
 	if (!json_is_object(record) || !audit_key_is_valid(key))
 		r->n_damaged++;
 	else if (has_field(record, "what", w->what) && has_field(record, "object", w->object))
-		code = w->take(key, line, record, w->user, err);
-	json_decref(record);
-	return code;
+		return w->take(key, line, record, w->user, err);
+	return 0;
 }
 
 static int take_lines(struct reading *r, const char *lines, struct error *err)
@@ -170,7 +169,7 @@ static void warn_of_span(struct audit_walk *w, const struct cluster_view *view)
 
 int audit_walk_run(struct audit_walk *w, const struct client_config *managers, struct error *err)
 {
-	struct cluster_view *view = memory_array(1, sizeof *view);
+	SCOPED_MEMORY struct cluster_view *view = memory_array(1, sizeof *view);
 	if (view == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = cluster_view_ask(managers, false, view, err);
@@ -178,6 +177,5 @@ int audit_walk_run(struct audit_walk *w, const struct client_config *managers, s
 		code = read_manager(w, managers, &view->items[i], err);
 	if (code == 0)
 		warn_of_span(w, view);
-	memory_free(view);
 	return code;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/base/acks.h"
@@ -19,7 +20,7 @@ const struct argument *operation_argument(const struct operation *op, const char
 	return nullptr;
 }
 
-// Returns the word as `words` spells it, up to its closing quote. NULL: it is none of them.
+// Returns the word as `words` spells it, up to its closing quote. Returns nullptr if the text is not one of the words.
 static const char *find_word(const char *words, const char *text)
 {
 	char quoted[NAME_BYTES];
@@ -107,10 +108,11 @@ int operation_check(const struct operation *op, json_t *args, struct error *err)
 	return check_arguments(op, args, true, err);
 }
 
-// The copy of a string, or of a list of strings, with a DIP for each ADDRESS%NETWORK. NULL: call->err says why not.
+// Copies a string, or a list of strings, with a DIP in place of each ADDRESS%NETWORK. After a failure, call->err holds
+// the reason.
 static json_t *resolve_members(struct api_call *call, json_t *value, const char *tenant)
 {
-	char *text = nullptr;
+	SCOPED_MEMORY char *text = nullptr;
 	if (json_is_string(json_array_get(value, 0))) {
 		json_t *list = json_array();
 		for (size_t i = 0; call->err.code == 0 && i < json_array_size(value); i++)
@@ -120,9 +122,7 @@ static json_t *resolve_members(struct api_call *call, json_t *value, const char 
 	if (json_is_string(value) &&
 	    private_resolve_text(call->client, json_string_value(value), tenant, &text, &call->err) != 0)
 		return nullptr;
-	json_t *resolved = text != nullptr ? json_string(text) : json_incref(value);
-	memory_free(text);
-	return resolved;
+	return text != nullptr ? json_string(text) : json_incref(value);
 }
 
 static int resolve_server(struct api_call *call, const struct argument *a, json_t *args)
@@ -156,31 +156,32 @@ static int prepare_arguments(const struct operation *op, struct api_call *call, 
 			error_prefix(&call->err, "%s: ", a->name);
 		if (call->err.code != 0)
 			return call->err.code;
-		if ((a->type == ARG_MUX_NAME || a->type == ARG_HOST_NAME) && resolve_server(call, a, args) != 0)
-			return call->err.code;
+		if (a->type == ARG_MUX_NAME || a->type == ARG_HOST_NAME)
+			TRY(resolve_server(call, a, args));
 	}
 	return check_arguments(op, args, false, &call->err) != 0 ? api_bad_request(call) : 0;
 }
 
 int operation_run(const struct operation *op, struct api_call *call, json_t *args, json_t **ret_result)
 {
-	json_t *result = nullptr;
+	json_auto_t *result = nullptr;
+	*ret_result = nullptr;
 	call->documents = op->documents;
 	int code = prepare_arguments(op, call, args);
 	if (code == 0)
 		code = op->run(call, args, &result);
 	api_call_clear(call);
-	if (code == 0 && result == nullptr)
-		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (json_get_flag(args, "dry_run") || strcmp(json_get_text(result, "result"), "unchanged") == 0)
 		call->is_created = false; // even if the object was absent when the operation read it
-	if (code == 0 && json_get_number(args, "wait") != 0 && !json_get_flag(args, "dry_run"))
-		code = acks_wait(call->client, json_get_number(result, "version"),
-		                 (uint32_t)json_get_number(args, "wait") * 1000, result, &call->err);
 	if (code != 0)
-		json_decref(result);
-	*ret_result = code == 0 ? result : nullptr;
-	return code;
+		return code;
+	if (result == nullptr)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (json_get_number(args, "wait") != 0 && !json_get_flag(args, "dry_run"))
+		TRY(acks_wait(call->client, json_get_number(result, "version"), (uint32_t)json_get_number(args, "wait") * 1000,
+		              result, &call->err));
+	*ret_result = TAKE(result);
+	return 0;
 }
 
 int api_bad_request(struct api_call *call)

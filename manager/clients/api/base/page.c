@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 json_t *page_make(json_t *items, const char *next)
 {
@@ -28,13 +29,13 @@ int page_query(struct api_call *call, const json_t *args, struct query query, ch
 	if (cursor[0] != '\0' && !parse_cursor(cursor, is_named, &query.from))
 		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
 	query.limit = (uint32_t)json_get_number(args, "limit");
-	const int code = api_query(call, query);
-	const struct query_cursor *next = code == 0 ? client_next_cursor(call->client) : nullptr;
+	TRY(api_query(call, query));
+	const struct query_cursor *next = client_next_cursor(call->client);
 	if (next != nullptr && is_named)
 		memcpy(ret_next, next->name, NAME_BYTES);
 	else if (next != nullptr)
 		ip_addr_format(&next->addr, ret_next);
-	return code;
+	return 0;
 }
 
 struct keyed_item {
@@ -52,7 +53,7 @@ json_t *page_cut(json_t *items, const json_t *args, const char *key)
 	const size_t limit = json_get_number(args, "limit");
 	if (limit == 0)
 		return page_make(items, "");
-	struct keyed_item *rest = memory_array(json_array_size(items), sizeof *rest);
+	SCOPED_MEMORY struct keyed_item *rest = memory_array(json_array_size(items), sizeof *rest);
 	if (rest == nullptr) {
 		json_decref(items);
 		return nullptr;
@@ -68,7 +69,6 @@ json_t *page_cut(json_t *items, const json_t *args, const char *key)
 	for (size_t i = 0; i < n && i < limit; i++)
 		json_array_append(taken, rest[i].item);
 	json_t *page = page_make(taken, n > limit ? rest[limit].key : "");
-	memory_free(rest);
 	json_decref(items);
 	return page;
 }

@@ -1,6 +1,7 @@
 #include "manager/clients/api/base/private_addresses.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/clients/documents/json_values.h"
 
@@ -11,7 +12,7 @@ struct text_builder {
 	bool is_out_of_memory;
 };
 
-static void append(struct text_builder *b, const char *text, size_t n)
+static void append_text(struct text_builder *b, const char *text, size_t n)
 {
 	if (b->n + n >= b->capacity) {
 		char *larger = memory_resize(b->text, 2 * (b->n + n + 1), 1);
@@ -26,11 +27,11 @@ static void append(struct text_builder *b, const char *text, size_t n)
 	b->text[b->n] = '\0';
 }
 
-// NULL: nothing was replaced, or memory has run out.
+// Appends the rest, and returns the built text. Returns nullptr if nothing was replaced, or if memory has run out.
 static char *finish_text(struct text_builder *b, const char *rest)
 {
 	if (b->text != nullptr)
-		append(b, rest, strlen(rest));
+		append_text(b, rest, strlen(rest));
 	if (!b->is_out_of_memory)
 		return b->text;
 	memory_free(b->text);
@@ -61,10 +62,10 @@ int private_resolve_text(struct client *c, const char *text, const char *tenant,
 		// In fd12::2%prod:80 the network's name sets the port apart, and a DIP needs brackets for that.
 		const bool needs_brackets = !ip_addr_is_v4(&dip) && text[part.at + part.n] == ':';
 		ip_addr_format(&dip, dip_text);
-		append(&b, text, part.at);
-		append(&b, "[", needs_brackets);
-		append(&b, dip_text, strlen(dip_text));
-		append(&b, "]", needs_brackets);
+		append_text(&b, text, part.at);
+		append_text(&b, "[", needs_brackets);
+		append_text(&b, dip_text, strlen(dip_text));
+		append_text(&b, "]", needs_brackets);
 	}
 	*ret_text = finish_text(&b, text);
 	return b.is_out_of_memory ? error_set(err, ERR_NO_MEMORY, "out of memory") : 0;
@@ -77,7 +78,7 @@ static bool has_work(struct client *c)
 	return c != nullptr && client_has_networks(c);
 }
 
-// NULL: the address is shown as it is.
+// Formats a member's DIP as ADDRESS%NETWORK. Returns nullptr for any other address, which is shown as it is.
 static const char *format_dip(struct client *c, const struct ip_addr *dip, bool is_in_full, char buf[MEMBER_TEXT_BYTES])
 {
 	const struct network *network = network_cache_match(c, dip);
@@ -101,7 +102,7 @@ static void collect_addrs(const char *text, struct addr_list *addrs)
 		text += part.at + part.n;
 }
 
-// Returns whether any of the addresses is a member's DIP. It empties the list.
+// Fetches the networks of the addresses, and empties the list. Returns true if any address is a member's DIP.
 static bool prefetch_dips(struct client *c, struct addr_list *addrs)
 {
 	bool has_dip = false;
@@ -124,8 +125,8 @@ static char *replace_dips(struct client *c, const char *text, bool is_in_full)
 		at = start + part.n;
 		if (shown == nullptr)
 			continue;
-		append(&b, text, (size_t)(start - text));
-		append(&b, shown, strlen(shown));
+		append_text(&b, text, (size_t)(start - text));
+		append_text(&b, shown, strlen(shown));
 		text = at;
 	}
 	return finish_text(&b, text);
@@ -152,10 +153,9 @@ char *private_show_text_in_full(struct client *c, const char *text)
 
 void private_show_error(struct client *c, struct error *err)
 {
-	char *shown = private_show_text(c, err->text);
+	SCOPED_MEMORY char *shown = private_show_text(c, err->text);
 	if (shown != nullptr)
 		text_format(err->text, sizeof err->text, "%s", shown);
-	memory_free(shown);
 }
 
 // ---- output: JSON ----
@@ -226,11 +226,10 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 	json_object_foreach(object, key, member)
 	{
 		const bool is_dip = strcmp(key, "dip") == 0 && json_is_string(member);
-		char *shown_key = replace_dips(c, key, false);
+		SCOPED_MEMORY char *shown_key = replace_dips(c, key, false);
 		json_t *shown =
 			is_dip || is_verbatim(object, key) ? json_incref(member) : copy_shown(c, member, strcmp(key, "path") == 0);
 		json_object_set_new(copy, shown_key != nullptr ? shown_key : key, shown);
-		memory_free(shown_key);
 		if (is_dip)
 			put_private_address(c, object, copy);
 	}
@@ -241,14 +240,13 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 
 static json_t *copy_string_shown(struct client *c, json_t *string, bool is_path)
 {
-	char *text = replace_dips(c, json_string_value(string), false);
+	SCOPED_MEMORY char *text = replace_dips(c, json_string_value(string), false);
 	if (text == nullptr)
 		return json_incref(string);
 	const char *percent = is_path ? strchr(text, '%') : nullptr;
-	json_t *shown =
-		percent != nullptr ? json_sprintf("%.*s%%25%s", (int)(percent - text), text, percent + 1) : json_string(text);
-	memory_free(text);
-	return shown;
+	if (percent == nullptr)
+		return json_string(text);
+	return json_sprintf("%.*s%%25%s", (int)(percent - text), text, percent + 1);
 }
 
 static json_t *copy_shown(struct client *c, json_t *value, bool is_path)

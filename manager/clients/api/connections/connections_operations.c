@@ -1,6 +1,7 @@
 // Lists the connections that the hosts track.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
 #include "common/packet/headers.h"
@@ -35,10 +36,9 @@ static int read_vip(struct api_call *call, const json_t *args, struct connection
 	struct typed_host host;
 	if (json_given(args, "vip") == nullptr)
 		return 0;
-	if (read_host(call, "vip", json_get_text(args, "vip"), r, &host) != 0)
-		return call->err.code;
-	if (!host.has_addr && vip_find_addr(call, host.name, &host.addr) != 0)
-		return call->err.code;
+	TRY(read_host(call, "vip", json_get_text(args, "vip"), r, &host));
+	if (!host.has_addr)
+		TRY(vip_find_addr(call, host.name, &host.addr));
 	r->vip = filter_of_host(&host);
 	return 0;
 }
@@ -73,8 +73,8 @@ static int read_request(struct api_call *call, const json_t *args, struct connec
 	if (json_given(args, "protocol") != nullptr &&
 	    typed_protocol_parse(json_get_text(args, "protocol"), &r->protocol, &why) != 0)
 		return api_refuse(call, "protocol: %s", why.text);
-	if (read_end(call, args, "dip", r, &r->dip) != 0 || read_end(call, args, "client", r, &r->remote) != 0)
-		return call->err.code;
+	TRY(read_end(call, args, "dip", r, &r->dip));
+	TRY(read_end(call, args, "client", r, &r->remote));
 	return read_vip(call, args, r);
 }
 
@@ -116,10 +116,8 @@ static int list_connections(struct api_call *call, json_t *args, json_t **ret_re
 {
 	struct message request = { .type = MESSAGE_CONNECTIONS_REQUEST };
 	struct message reply;
-	if (read_request(call, args, &request.connections_request) != 0)
-		return call->err.code;
-	if (client_request(call->client, &request, MESSAGE_CONNECTIONS_REPLY, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(read_request(call, args, &request.connections_request));
+	TRY(client_request(call->client, &request, MESSAGE_CONNECTIONS_REPLY, &reply, &call->err));
 	*ret_result = make_list(&reply.connections);
 	message_fini(&reply);
 	return 0;

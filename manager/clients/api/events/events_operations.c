@@ -1,6 +1,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "common/model/networks/network.h"
@@ -19,7 +20,8 @@ static bool is_part_of_word(char c)
 	return isalnum((unsigned char)c) || c == '.' || c == '_' || c == '-';
 }
 
-// As a whole: 203.0.113.1 is not in 203.0.113.10, and 2001:db8::1 is not in 2001:db8::1:2.
+// Returns true if the text contains the words as a whole: 203.0.113.1 is not in 203.0.113.10, and 2001:db8::1 is not in
+// 2001:db8::1:2.
 static bool has_words(const char *text, const char *words)
 {
 	const size_t n = strlen(words);
@@ -105,8 +107,7 @@ static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 	if (cursor[0] != '\0' && !text_parse_u64(cursor, 1, INT64_MAX, &after))
 		return api_refuse(call, "cursor: must be the `next` of a page of events");
 	const struct message request = { .type = MESSAGE_EVENTS_REQUEST, .after_seq = after };
-	if (client_request(call->client, &request, MESSAGE_EVENTS_REPLY, &reply, &call->err) != 0)
-		return call->err.code;
+	TRY(client_request(call->client, &request, MESSAGE_EVENTS_REPLY, &reply, &call->err));
 	const uint64_t n_lost = after != 0 ? reply.n_lost : 0;
 	keep_wanted(&reply.events, &filter);
 	*ret_result = make_page(&reply, args);

@@ -15,7 +15,7 @@ static const char *const verdict_names[] = {
 	[EXPLAIN_ANSWERED] = "answered", [EXPLAIN_HELD] = "held", [EXPLAIN_OWN] = "own",
 };
 
-// "" of a program of a later version.
+// Returns "" for a verdict that only a later version knows.
 static const char *verdict_name(uint8_t verdict)
 {
 	return verdict < countof(verdict_names) ? verdict_names[verdict] : "";
