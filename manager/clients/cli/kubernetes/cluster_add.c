@@ -4,6 +4,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "common/model/typed_addr.h"
@@ -15,7 +16,7 @@
 #include "manager/core/joining/token_rules.h"
 #include "manager/clients/kubernetes/secret/secret.h"
 
-#define OPERATORS_TENANT "default" // of `vip create`
+#define OPERATORS_TENANT "default" // the tenant that `vip create` uses by default
 
 enum { CONTROLLER, AGENT, TOKENS };
 enum { CLUSTER_VERBS = GRANT_READ | GRANT_APPLY | GRANT_DELETE | GRANT_DRAIN | GRANT_LIMITS | GRANT_RENEW };
@@ -33,6 +34,12 @@ struct addition {
 	struct token_text texts[TOKENS];
 	struct change_list changes;
 };
+
+static void addition_fini(struct addition *a)
+{
+	change_list_fini(&a->changes);
+	memory_free(a->asked.dips);
+}
 
 enum status kube_cluster_query(struct cli *cli)
 {
@@ -62,7 +69,7 @@ int kube_cluster_revoke_tokens(const struct store *s, const char *name, struct c
 	return 0;
 }
 
-// A text that is NULL gives no list.
+// Leaves the list empty if `text` is NULL.
 static int read_prefixes(const char *text, struct ip_prefix **ret_list, uint32_t *n, struct error *err)
 {
 	if (text == nullptr)
@@ -92,8 +99,7 @@ static int read_options(const struct options *o, struct addition *a, struct erro
 	a->has_vms = nodes != nullptr && strcmp(nodes, "vms") == 0;
 	*t = (struct token){ .roles = JOIN_AS_TENANT, .ttl_s = TOKEN_TTL_MAX_S, .max_uses = LIMIT_TOKEN_USES };
 	text_copy(t->tenant, sizeof t->tenant, a->name);
-	if (token_read_limits(o, t, err) != 0)
-		return ERR_INVALID;
+	TRY(token_read_limits(o, t, err));
 	a->tokens[AGENT] = *t;
 	a->tokens[AGENT].roles = 1u << JOIN_AGENT;
 	return read_prefixes(options_get(o, "--prefixes"), &a->asked.dips, &a->asked.n_dips, err);
@@ -125,11 +131,10 @@ int kube_cluster_choose_pool(const struct store *s, const char *name, const char
 
 int kube_cluster_copy_pools(const struct store *s, const char *name, struct change_list *pools)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < s->pools.n; i++)
+	for (uint32_t i = 0; i < s->pools.n; i++)
 		if (pool_lists_tenant(store_at(&s->pools, i), name))
-			code = change_list_append_copy(pools, OBJECT_POOL, store_at(&s->pools, i));
-	return code;
+			TRY(change_list_append_copy(pools, OBJECT_POOL, store_at(&s->pools, i)));
+	return 0;
 }
 
 static int list_tenant(struct pool *pool, const char *tenant, struct error *err)
@@ -143,7 +148,8 @@ static int list_tenant(struct pool *pool, const char *tenant, struct error *err)
 	return pool_validate(pool, err); // sorts them
 }
 
-// Operators may use a pool without a list for any tenant. Its first list keeps those that they use, unless that would let a certificate in.
+// Operators may use a pool without a list of tenants for any tenant. So the pool's first list keeps the tenants that
+// they use, unless that would let a tenant's certificate use the pool.
 static int keep_tenant(const struct store *s, struct pool *pool, const char *tenant, struct error *err)
 {
 	for (uint32_t i = 0; !pool_lists_tenant(pool, tenant) && i < s->grants.n; i++) {
@@ -165,17 +171,17 @@ static int plan_pool(const struct store *s, struct addition *a, struct error *er
 		tenants[i] = pool.tenants[i];
 	pool.tenants = tenants;
 	pool.revision++;
-	int code = list_tenant(&pool, a->name, err);
-	if (code == 0 && a->pool->n_tenants == 0)
-		code = keep_tenant(s, &pool, OPERATORS_TENANT, err);
-	for (uint32_t i = 0; code == 0 && i < s->vips.n; i++)
-		code = keep_tenant(s, &pool, store_vip(s, i)->tenant, err);
-	return code != 0 ? code : change_list_append_copy(&a->changes, OBJECT_POOL, &pool);
+	TRY(list_tenant(&pool, a->name, err));
+	if (a->pool->n_tenants == 0)
+		TRY(keep_tenant(s, &pool, OPERATORS_TENANT, err));
+	for (uint32_t i = 0; i < s->vips.n; i++)
+		TRY(keep_tenant(s, &pool, store_vip(s, i)->tenant, err));
+	return change_list_append_copy(&a->changes, OBJECT_POOL, &pool);
 }
 
 // ---- the identity and its tokens ----
 
-// A verb that an operator has taken from a cluster stays away.
+// A verb that an operator has removed from a cluster's grant is not granted again.
 static int plan_grant(const struct store *s, struct addition *a, struct error *err)
 {
 	const struct identity who = token_tenant_identity(a->name);
@@ -221,33 +227,27 @@ static int plan_tokens(const struct store *s, const struct options *o, struct ad
 	if (!options_has(o, "--nodes"))
 		a->has_vms = earlier_roles == JOIN_AS_TENANT;
 	a->n_tokens = a->has_vms ? 1 : TOKENS;
-	int code = options_has(o, "--replace") ? kube_cluster_revoke_tokens(s, a->name, &a->changes) : 0;
-	for (uint32_t i = 0; code == 0 && i < a->n_tokens; i++) {
-		code = join_tokens_draw(&a->tokens[i], &a->texts[i], err);
-		if (code == 0)
-			code = change_list_append_copy(&a->changes, OBJECT_TOKEN, &a->tokens[i]);
+	if (options_has(o, "--replace"))
+		TRY(kube_cluster_revoke_tokens(s, a->name, &a->changes));
+	for (uint32_t i = 0; i < a->n_tokens; i++) {
+		TRY(join_tokens_draw(&a->tokens[i], &a->texts[i], err));
+		TRY(change_list_append_copy(&a->changes, OBJECT_TOKEN, &a->tokens[i]));
 	}
-	return code;
+	return 0;
 }
 
-static enum status plan(struct cli *cli, struct addition *a)
+// Leaves no message in `err` for some failures with ERR_NO_MEMORY.
+static int plan_addition(struct cli *cli, struct addition *a, struct error *err)
 {
 	const struct store *s = &cli->state;
-	struct error err = {};
-	int code = kube_cluster_choose_pool(s, a->name, options_get(cli->options, "--pool"), &a->pool, &err);
-	if (code == 0 && a->pool->n_tenants == 0)
-		code = client_query_more(cli->client, query_name(OBJECT_VIP, QUERY_POOL, a->pool->name, 0), &cli->state, &err);
-	if (code == 0 && !pool_lists_tenant(a->pool, a->name))
-		code = plan_pool(s, a, &err);
-	if (code == 0)
-		code = plan_grant(s, a, &err);
-	if (code == 0)
-		code = plan_admission(s, a);
-	if (code == 0)
-		code = plan_tokens(s, cli->options, a, &err);
-	if (code == ERR_NO_MEMORY)
-		error_set(&err, ERR_NO_MEMORY, "out of memory");
-	return code != 0 ? cli_report(&err) : STATUS_DONE;
+	TRY(kube_cluster_choose_pool(s, a->name, options_get(cli->options, "--pool"), &a->pool, err));
+	if (a->pool->n_tenants == 0)
+		TRY(client_query_more(cli->client, query_name(OBJECT_VIP, QUERY_POOL, a->pool->name, 0), &cli->state, err));
+	if (!pool_lists_tenant(a->pool, a->name))
+		TRY(plan_pool(s, a, err));
+	TRY(plan_grant(s, a, err));
+	TRY(plan_admission(s, a));
+	return plan_tokens(s, cli->options, a, err);
 }
 
 // ---- output ----
@@ -302,7 +302,7 @@ static void explain_overlaps(const struct store *s, const struct addition *a)
 	}
 }
 
-static void explain(const struct cli *cli, const struct addition *a)
+static void explain_addition(const struct cli *cli, const struct addition *a)
 {
 	fprintf(stderr, "Cluster %s is the tenant %s, and takes addresses from the pool %s.\n", a->name, a->name,
 	        a->pool->name);
@@ -342,14 +342,14 @@ static void print_secret(const struct cli *cli, const struct addition *a)
 	for (uint32_t i = 0; i < cli->state.managers.n; i++)
 		kube_managers_add(&managers, store_manager(&cli->state, i)->api);
 	utc_format(a->tokens[CONTROLLER].expires_ms, until);
-	json_t *data = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "managers", KUBE_MANAGERS_TEXT(&managers), "cluster",
-	                         a->name, "pool", a->pool->name, KUBE_SECRET_CONTROLLER_TOKEN,
-	                         token_text_format(&a->texts[CONTROLLER], text[CONTROLLER]), KUBE_SECRET_AGENT_TOKEN,
-	                         a->has_vms ? nullptr : token_text_format(&a->texts[AGENT], text[AGENT]));
+	json_auto_t *data = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "managers", KUBE_MANAGERS_TEXT(&managers), "cluster",
+	                              a->name, "pool", a->pool->name, KUBE_SECRET_CONTROLLER_TOKEN,
+	                              token_text_format(&a->texts[CONTROLLER], text[CONTROLLER]), KUBE_SECRET_AGENT_TOKEN,
+	                              a->has_vms ? nullptr : token_text_format(&a->texts[AGENT], text[AGENT]));
 	if (cli->options->is_json) {
 		cli_print_json(json_pack("{s:s, s:s, s:{s:s, s:s, s:{s:s}}, s:o}", "apiVersion", "v1", "kind", "Secret",
 		                         "metadata", "name", KUBE_SECRET_NAME, "namespace", KUBE_SECRET_NAMESPACE,
-		                         "annotations", "ananta.io/expires", until, "stringData", data));
+		                         "annotations", "ananta.io/expires", until, "stringData", TAKE(data)));
 		return;
 	}
 	printf("apiVersion: v1\nkind: Secret\nmetadata:\n  name: " KUBE_SECRET_NAME "\n  namespace: " KUBE_SECRET_NAMESPACE
@@ -357,47 +357,51 @@ static void print_secret(const struct cli *cli, const struct addition *a)
 	       until);
 	for (void *at = json_object_iter(data); at != nullptr; at = json_object_iter_next(data, at))
 		printf("  %s: \"%s\"\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
-	json_decref(data);
 }
 
-static enum status carry_out(struct cli *cli, struct addition *a)
+static enum status submit_addition(struct cli *cli, struct addition *a)
 {
 	char leader[ENDPOINT_TEXT_BYTES];
 	uint64_t version;
 	bool is_unchanged;
 	struct error err = {};
 	enum status status = cli_connect(cli);
-	if (status == STATUS_DONE && join_tokens_find_leader_api(cli->client, leader, &err) != 0)
-		return cli_report(&err);
-	if (status == STATUS_DONE)
-		status = kube_cluster_query(cli);
-	if (status == STATUS_DONE)
-		status = plan(cli, a);
-	if (status == STATUS_DONE)
-		status = schema_submit(cli, &a->changes, &version, &is_unchanged);
-	for (uint32_t i = 0; status == STATUS_DONE && i < a->n_tokens; i++)
-		if (join_tokens_complete(cli->client, &a->tokens[i], &a->texts[i], &err) != 0)
-			return cli_report(&err);
 	if (status != STATUS_DONE)
 		return status;
-	explain(cli, a);
-	print_secret(cli, a);
-	if (fflush(stdout) == 0 && !ferror(stdout))
-		return STATUS_DONE;
-	cli_complain("the Secret could not be written, and its tokens are lost; repeat the command");
-	return STATUS_USAGE;
+	if (join_tokens_find_leader_api(cli->client, leader, &err) != 0)
+		return cli_report(&err);
+	status = kube_cluster_query(cli);
+	if (status != STATUS_DONE)
+		return status;
+	const int code = plan_addition(cli, a, &err);
+	if (code == ERR_NO_MEMORY)
+		error_set(&err, ERR_NO_MEMORY, "out of memory");
+	if (code != 0)
+		return cli_report(&err);
+	status = schema_submit(cli, &a->changes, &version, &is_unchanged);
+	if (status != STATUS_DONE)
+		return status;
+	for (uint32_t i = 0; i < a->n_tokens; i++)
+		if (join_tokens_complete(cli->client, &a->tokens[i], &a->texts[i], &err) != 0)
+			return cli_report(&err);
+	return STATUS_DONE;
 }
 
 enum status kube_cluster_add(struct cli *cli, const char *name)
 {
-	struct addition a = { .name = name };
+	SCOPED(addition_fini) struct addition a = { .name = name };
 	struct error err = {};
-	enum status status = STATUS_USAGE;
-	if (read_options(cli->options, &a, &err) != 0)
+	if (read_options(cli->options, &a, &err) != 0) {
 		cli_complain("%s", err.text);
-	else
-		status = carry_out(cli, &a);
-	change_list_fini(&a.changes);
-	memory_free(a.asked.dips);
-	return status;
+		return STATUS_USAGE;
+	}
+	const enum status status = submit_addition(cli, &a);
+	if (status != STATUS_DONE)
+		return status;
+	explain_addition(cli, &a);
+	print_secret(cli, &a);
+	if (fflush(stdout) == 0 && !ferror(stdout))
+		return STATUS_DONE;
+	cli_complain("the Secret could not be written, and its tokens are lost; repeat the command");
+	return STATUS_USAGE;
 }

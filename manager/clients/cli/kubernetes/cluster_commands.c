@@ -1,6 +1,7 @@
 // anantactl kubernetes list, prune and remove.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/os/utc.h"
 #include "common/io/os/utc_text.h"
 #include "manager/clients/cli/shell/change_report.h"
@@ -43,7 +44,7 @@ static void describe_members(const struct store *s, const char *name, json_t *ro
 		row, json_pack("{s:i, s:i, s:i, s:i}", "machines", n_machines, "gone", n_gone, "dips", n_dips, "vips", n_vips));
 }
 
-static json_t *describe(const struct store *s, const char *name)
+static json_t *describe_cluster(const struct store *s, const char *name)
 {
 	json_t *pools = json_array();
 	uint64_t last_ms = 0;
@@ -69,21 +70,24 @@ static json_t *describe(const struct store *s, const char *name)
 static enum status list_clusters(struct cli *cli, const char *operand)
 {
 	enum status status = kube_cluster_query(cli);
-	json_t *rows = json_array();
-	for (uint32_t i = 0; status == STATUS_DONE && i < cli->state.grants.n; i++) {
+	if (status != STATUS_DONE)
+		return status;
+	json_auto_t *rows = json_array();
+	for (uint32_t i = 0; i < cli->state.grants.n; i++) {
 		const struct grant *g = store_at(&cli->state.grants, i);
-		if (!grant_is_of_cluster(g) || (status = query_members(cli, g->who.name)) != STATUS_DONE)
+		if (!grant_is_of_cluster(g))
 			continue;
+		status = query_members(cli, g->who.name);
+		if (status != STATUS_DONE)
+			return status;
 		size_t at = json_array_size(rows);
 		while (at > 0 &&
 		       strcmp(json_string_value(json_object_get(json_array_get(rows, at - 1), "cluster")), g->who.name) > 0)
 			at--;
-		json_array_insert_new(rows, at, describe(&cli->state, g->who.name));
+		json_array_insert_new(rows, at, describe_cluster(&cli->state, g->who.name));
 	}
-	if (status == STATUS_DONE)
-		cli_print_rows(cli, "CLUSTER POOLS <MACHINES <GONE <DIPS <VIPS <TOKENS EXPIRES", json_incref(rows));
-	json_decref(rows);
-	return status;
+	cli_print_rows(cli, "CLUSTER POOLS <MACHINES <GONE <DIPS <VIPS <TOKENS EXPIRES", TAKE(rows));
+	return STATUS_DONE;
 }
 
 // ---- prune and remove ----
@@ -116,11 +120,10 @@ static bool is_in_use(const struct store *s, const struct node_info *host)
 
 static int remove_hosts(const struct store *s, const char *name, bool keeps_used, struct change_list *changes)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < s->hosts.n; i++)
+	for (uint32_t i = 0; i < s->hosts.n; i++)
 		if (tenant_rules_owns_host(s, name, store_host(s, i)) && !(keeps_used && is_in_use(s, store_host(s, i))))
-			code = append_deletion(changes, object_key_of(OBJECT_HOST, store_host(s, i)));
-	return code;
+			TRY(append_deletion(changes, object_key_of(OBJECT_HOST, store_host(s, i))));
+	return 0;
 }
 
 static int leave_pool(const struct pool *old, const char *name, struct change_list *changes)
@@ -136,52 +139,54 @@ static int leave_pool(const struct pool *old, const char *name, struct change_li
 	return pool.n_tenants < old->n_tenants ? change_list_append_copy(changes, OBJECT_POOL, &pool) : 0;
 }
 
-// The revocation keeps this cluster's certificates out of a later one with the same name.
+// The revocation keeps this cluster's certificates out of a later cluster with the same name.
 static int remove_access(const struct store *s, const char *name, struct change_list *changes)
 {
 	const struct identity who = token_tenant_identity(name);
 	struct change revocation = { .key = object_key_of_identity(OBJECT_STANDING, &who),
 		                         .standing = { .id = identity_id(&who), .who = who, .state = STANDING_REVOKED } };
-	int code = kube_cluster_revoke_tokens(s, name, changes);
-	for (uint32_t i = 0; code == 0 && i < s->pools.n; i++)
-		code = leave_pool(store_at(&s->pools, i), name, changes);
-	if (code == 0)
-		code = append_deletion(changes, object_key_of_identity(OBJECT_GRANT, &who));
-	return code != 0 ? code : change_list_append(changes, &revocation);
+	TRY(kube_cluster_revoke_tokens(s, name, changes));
+	for (uint32_t i = 0; i < s->pools.n; i++)
+		TRY(leave_pool(store_at(&s->pools, i), name, changes));
+	TRY(append_deletion(changes, object_key_of_identity(OBJECT_GRANT, &who)));
+	return change_list_append(changes, &revocation);
 }
 
-// Finishes the changes. `code`: of making them.
-static enum status submit(struct cli *cli, int code, struct change_list *changes, const char *name, const char *what)
+// Submits the changes and reports the result. `code` is nonzero if memory ran out while the changes were made.
+static enum status submit_removals(struct cli *cli, int code, struct change_list *changes, const char *name,
+                                   const char *what)
 {
 	struct error err = {};
 	uint64_t version = cli->state.version;
 	bool is_unchanged = true;
-	if (code != 0)
+	if (code != 0) {
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
-	else if (changes->n > 0)
-		code = transaction_submit(cli->client, changes, &(struct command_terms){}, &version, &is_unchanged, &err);
-	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
+		return cli_report(&err);
+	}
+	if (changes->n > 0 &&
+	    transaction_submit(cli->client, changes, &(struct command_terms){}, &version, &is_unchanged, &err) != 0)
+		return cli_report(&err);
+	for (uint32_t i = 0; i < changes->n; i++)
 		if (changes->items[i].key.kind == OBJECT_HOST)
 			fprintf(stderr, "host %s removed\n", changes->items[i].key.name);
-	change_list_fini(changes);
-	return code != 0 ? cli_report(&err)
-	                 : report_change(cli, "cluster", name, is_unchanged ? "unchanged" : what, version, nullptr);
+	return report_change(cli, "cluster", name, is_unchanged ? "unchanged" : what, version, nullptr);
 }
 
 static enum status prune_cluster(struct cli *cli, const char *name)
 {
-	struct change_list changes = {};
+	SCOPED(change_list_fini) struct change_list changes = {};
 	const enum status status = find_cluster(cli, name);
-	return status != STATUS_DONE
-	           ? status
-	           : submit(cli, remove_hosts(&cli->state, name, true, &changes), &changes, name, "pruned");
+	if (status != STATUS_DONE)
+		return status;
+	const int code = remove_hosts(&cli->state, name, true, &changes);
+	return submit_removals(cli, code, &changes, name, "pruned");
 }
 
-// A tenant may have other VIPs than those of Services, whose names begin with the cluster's.
+// Deletes only the VIPs of Services, whose names begin with the cluster's name. The tenant may have other VIPs too.
 static enum status remove_cluster(struct cli *cli, const char *name)
 {
 	const struct store *s = &cli->state;
-	struct change_list changes = {};
+	SCOPED(change_list_fini) struct change_list changes = {};
 	const enum status status = find_cluster(cli, name);
 	if (status != STATUS_DONE)
 		return status;
@@ -195,10 +200,9 @@ static enum status remove_cluster(struct cli *cli, const char *name)
 	if (code == 0)
 		code = remove_hosts(s, name, false, &changes);
 	if (options_has(cli->options, "--yes"))
-		return submit(cli, code != 0 ? code : remove_access(s, name, &changes), &changes, name, "removed");
+		return submit_removals(cli, code != 0 ? code : remove_access(s, name, &changes), &changes, name, "removed");
 	cli_complain("this deletes the cluster's VIPs (%u) and hosts (%u), and revokes tenant/%s; confirm it with --yes",
 	             n_vips, changes.n - n_vips, name);
-	change_list_fini(&changes);
 	return STATUS_USAGE;
 }
 

@@ -2,6 +2,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/node_state.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/facts/gap_view.h"
@@ -20,11 +21,18 @@ struct migration {
 	const struct node_list *muxes;
 };
 
+static void migration_fini(struct migration *m)
+{
+	metallb_values_fini(&m->metallb);
+	kube_listing_fini(&m->listing);
+}
+
 // ---- one address ----
 
 enum reach { REACH_CERTAIN, REACH_UNVERIFIED, REACH_NONE };
 
-// MetalLB answers on all interfaces, so its clients may be on one that has no address. The uplink comes first.
+// MetalLB answers on all interfaces, so its clients may be on an interface that has no address. The loop skips each
+// mux's first interface, which is the uplink.
 static bool has_unnumbered_link(const struct node_list *muxes)
 {
 	for (uint32_t i = 0; i < muxes->n; i++)
@@ -77,7 +85,7 @@ static enum reach note_reach(const struct migration *m, const struct preview_ser
 
 // ---- one Service ----
 
-// The other load balancer wrote these for itself.
+// Returns true for an annotation that the other load balancer wrote for its own use.
 static bool is_record(const char *name)
 {
 	static const char *const names[] = {
@@ -168,7 +176,7 @@ static bool counts_as_problem(const struct migration *m, enum reach reach)
 }
 
 // Sets *is_harmed if the Service has an address, and would lose it or have a problem.
-static json_t *describe(const struct migration *m, const struct preview_service *v, bool *is_harmed)
+static json_t *describe_service(const struct migration *m, const struct preview_service *v, bool *is_harmed)
 {
 	const struct preview *p = &m->preview;
 	const struct kube_service *s = v->before;
@@ -219,10 +227,11 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 
 // ---- the command ----
 
-// The JSON is a list of Services, so it has no place for these sentences.
+// Prints the differences from MetalLB's setup. The JSON output is a list of Services and has no place for them, so they
+// become warnings there.
 static void report_metallb(const struct cli *cli, const struct migration *m)
 {
-	json_t *differences = metallb_find_differences(m->metallb.values, &cli->state, m->muxes);
+	json_auto_t *differences = metallb_find_differences(m->metallb.values, &cli->state, m->muxes);
 	if (cli->options->is_json) {
 		json_array_extend(differences, m->metallb.notes);
 		for (size_t i = 0; i < json_array_size(differences); i++)
@@ -234,16 +243,15 @@ static void report_metallb(const struct cli *cli, const struct migration *m)
 		putchar('\n');
 		metallb_values_print(&m->metallb, stdout);
 	}
-	json_decref(differences);
 }
 
-static enum status report(const struct cli *cli, const struct migration *m)
+static enum status report_services(const struct cli *cli, const struct migration *m)
 {
 	const struct preview *p = &m->preview;
 	bool is_harmed = false;
-	json_t *rows = json_array();
+	json_auto_t *rows = json_array();
 	for (uint32_t i = 0; i < p->n_services; i++)
-		json_array_append_new(rows, describe(m, &p->services[i], &is_harmed));
+		json_array_append_new(rows, describe_service(m, &p->services[i], &is_harmed));
 	cli_print_rows(cli, "NAMESPACE SERVICE BEFORE AFTER POOL OUTCOME", json_incref(rows));
 	const char *gap = "\n";
 	for (size_t i = 0; !cli->options->is_json && i < json_array_size(rows); i++) {
@@ -253,13 +261,12 @@ static enum status report(const struct cli *cli, const struct migration *m)
 			printf("%s%s/%s: %s\n", gap, json_get_text(row, "namespace"), json_get_text(row, "service"),
 			       json_string_value(json_array_get(notes, k)));
 	}
-	json_decref(rows);
 	if (m->metallb.values != nullptr)
 		report_metallb(cli, m);
 	return is_harmed ? STATUS_WRONG : STATUS_DONE;
 }
 
-// All that can keep a VIP from an address.
+// Fetches the muxes, and all objects that can keep a VIP from getting an address.
 static enum status query_site(struct cli *cli, const char *name)
 {
 	static const enum object_kind kinds[] = {
@@ -269,15 +276,20 @@ static enum status query_site(struct cli *cli, const char *name)
 	struct error err = {};
 	const struct identity who = token_tenant_identity(name);
 	enum status status = kube_cluster_query(cli);
-	if (status == STATUS_DONE && !grant_has_tenant(store_lookup_grant(&cli->state, &who), name)) {
+	if (status != STATUS_DONE)
+		return status;
+	if (!grant_has_tenant(store_lookup_grant(&cli->state, &who), name)) {
 		cli_complain("there is no cluster \"%.70s\"; see `anantactl kubernetes list`", cli_shown(name));
 		return STATUS_REFUSED;
 	}
-	for (size_t i = 0; status == STATUS_DONE && i < countof(kinds); i++)
+	for (size_t i = 0; i < countof(kinds); i++) {
 		status = cli_query_more(cli, query_all(kinds[i], 0));
-	if (status == STATUS_DONE && client_list_nodes(cli->client, &muxes, &cli->nodes, &err) != 0)
+		if (status != STATUS_DONE)
+			return status;
+	}
+	if (client_list_nodes(cli->client, &muxes, &cli->nodes, &err) != 0)
 		return cli_report(&err);
-	return status;
+	return STATUS_DONE;
 }
 
 // MetalLB has no default pool, so any of its pools will do.
@@ -309,14 +321,14 @@ static enum status report_preview(struct cli *cli, const char *name, struct migr
 	p->namespaces = m->listing.namespaces;
 	enum status status = STATUS_USAGE;
 	if (preview_run(p, &cli->state, m->listing.services, &err) == 0)
-		status = report(cli, m);
+		status = report_services(cli, m);
 	else
 		cli_complain("%s", cli_shown(err.text));
 	preview_fini(p);
 	return status;
 }
 
-// MetalLB's objects only refine a plan, so a fault in them does not end it.
+// MetalLB's objects only refine a plan, so the plan goes on if they have a fault.
 static void read_metallb(struct migration *m)
 {
 	struct error err = {};
@@ -328,15 +340,13 @@ static void read_metallb(struct migration *m)
 
 enum status kube_cluster_plan(struct cli *cli, const char *name)
 {
-	struct migration m = { .muxes = &cli->nodes };
+	SCOPED(migration_fini) struct migration m = { .muxes = &cli->nodes };
 	enum status status = kube_listing_read(cli->options, LISTING_FOR_PLAN, &m.listing);
-	if (status == STATUS_DONE) {
-		read_metallb(&m);
-		status = query_site(cli, name);
-	}
-	if (status == STATUS_DONE)
-		status = report_preview(cli, name, &m);
-	metallb_values_fini(&m.metallb);
-	kube_listing_fini(&m.listing);
-	return status;
+	if (status != STATUS_DONE)
+		return status;
+	read_metallb(&m);
+	status = query_site(cli, name);
+	if (status != STATUS_DONE)
+		return status;
+	return report_preview(cli, name, &m);
 }

@@ -1,4 +1,5 @@
 // anantactl kubernetes values: prints the chart's values that match MetalLB's objects. It needs no site.
+#include "common/base/scope.h"
 #include "manager/clients/cli/kubernetes/cluster.h"
 #include "manager/clients/cli/kubernetes/listing.h"
 #include "manager/clients/cli/kubernetes/metallb/values_file.h"
@@ -21,17 +22,15 @@ static enum status print_values(const struct cli *cli, const struct metallb_valu
 
 enum status kube_cluster_values(struct cli *cli, const char *operand)
 {
-	struct kube_listing listing;
-	struct metallb_values values = {};
+	SCOPED(kube_listing_fini) struct kube_listing listing = {};
+	SCOPED(metallb_values_fini) struct metallb_values values = {};
 	struct error err = {};
-	enum status status = kube_listing_read(cli->options, LISTING_FOR_VALUES, &listing);
-	if (status == STATUS_DONE && metallb_values_make(listing.metallb, &values, &err) != 0) {
+	const enum status status = kube_listing_read(cli->options, LISTING_FOR_VALUES, &listing);
+	if (status != STATUS_DONE)
+		return status;
+	if (metallb_values_make(listing.metallb, &values, &err) != 0) {
 		cli_complain("%s", cli_shown(err.text));
-		status = STATUS_USAGE;
+		return STATUS_USAGE;
 	}
-	if (status == STATUS_DONE)
-		status = print_values(cli, &values);
-	metallb_values_fini(&values);
-	kube_listing_fini(&listing);
-	return status;
+	return print_values(cli, &values);
 }

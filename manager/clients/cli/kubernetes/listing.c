@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/input_file.h"
 #include "manager/clients/cli/kubernetes/metallb/values.h"
 #include "manager/clients/documents/document.h"
@@ -18,7 +18,7 @@ struct listing {
 	json_t *by_name; // the Services
 	json_t *others; // by kind and name
 	size_t n_objects; // in the current file
-	size_t n_foreign; // likewise: those of other kinds
+	size_t n_foreign; // objects of other kinds in the current file
 	bool has_config_map; // of MetalLB before 0.13
 };
 
@@ -79,10 +79,9 @@ static int add_object(struct listing *l, json_t *object, struct error *err)
 		return add_other(l, object, err);
 	l->has_config_map |= strstr(json_get_text(json_object_get(object, "data"), "config"), "address-pools") != nullptr;
 	l->n_foreign += !json_is_array(items);
-	int code = 0;
-	for (size_t i = 0; code == 0 && i < json_array_size(items); i++)
-		code = add_object(l, json_array_get(items, i), err);
-	return code;
+	for (size_t i = 0; i < json_array_size(items); i++)
+		TRY(add_object(l, json_array_get(items, i), err));
+	return 0;
 }
 
 static int add_document(const struct document_part *part, void *user, struct error *err)
@@ -97,17 +96,13 @@ static int add_document(const struct document_part *part, void *user, struct err
 static int add_file(struct listing *l, const char *path, struct error *err)
 {
 	const char *wanted = l->purpose == LISTING_FOR_PLAN ? "Services" : "objects of MetalLB";
-	char *text;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if (strcmp(path, "-") == 0 && isatty(STDIN_FILENO))
 		return error_set(err, ERR_INVALID, "pipe the %s into this command, or name a file with -f", wanted);
-	int code = input_file_read_document(path, FILE_BYTES_MAX, &text, &n, err);
-	if (code != 0)
-		return code;
+	TRY(input_file_read_document(path, FILE_BYTES_MAX, &text, &n, err));
 	l->n_objects = l->n_foreign = 0;
-	code = document_split(text, n, "", add_document, l, err);
-	memory_free(text);
-	if (code != 0)
+	if (document_split(text, n, "", add_document, l, err) != 0)
 		return error_prefix(err, "%s: ", input_file_name(path));
 	if (l->purpose == LISTING_FOR_VALUES && l->has_config_map && json_object_size(l->others) == 0)
 		return error_set(err, ERR_INVALID,
@@ -124,8 +119,8 @@ static int add_files(struct listing *l, const struct options *o, struct error *e
 {
 	const char *last = o->n_files > 0 ? o->files[o->n_files - 1] : "-";
 	for (uint32_t i = 0; i + 1 < o->n_files; i++)
-		if (strcmp(o->files[i], last) != 0 && add_file(l, o->files[i], err) != 0)
-			return err->code;
+		if (strcmp(o->files[i], last) != 0)
+			TRY(add_file(l, o->files[i], err));
 	return add_file(l, last, err);
 }
 

@@ -1,5 +1,5 @@
-// anantactl kubernetes join, follow, ready, leave and clean: an agent in a container, without systemd or users. It has two
-// directories of the machine:
+// anantactl kubernetes join, follow, ready, leave and clean: an agent in a container, without systemd or users. It has
+// two directories of the machine:
 //
 //   STATE/agent.json, STATE/tls/          last as long as the node
 //   RUN/agent/, RUN/agent.sock, RUN/pod   last until a reboot, as the agent's interfaces do
@@ -11,6 +11,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/io/json/json_reader.h"
 #include "common/io/rpc/manager_list.h"
 #include "common/io/os/pod.h"
@@ -77,7 +78,7 @@ static const char *config_text(const struct node *n, const char *field)
 	return text != nullptr ? text : "";
 }
 
-// NULL: the machine has no agent of its own.
+// Returns the directory or interface that shows that the machine has an agent of its own, or NULL if it has none.
 static const char *find_own_agent(const struct node *n)
 {
 	if (system_is_used(n->mark))
@@ -97,8 +98,7 @@ static bool is_skipped(const struct options *o, struct node *n, const char *stat
 static int open_node(struct node *n, const char *state_dir, const char *run_dir, struct error *err)
 {
 	struct error missing = {};
-	if (find_paths(n, state_dir, run_dir, err) != 0)
-		return ERR_INVALID;
+	TRY(find_paths(n, state_dir, run_dir, err));
 	const char *trace = find_own_agent(n);
 	if (trace != nullptr)
 		return error_set(err, ERR_CONFLICT,
@@ -113,17 +113,17 @@ static int open_node(struct node *n, const char *state_dir, const char *run_dir,
 	return 0;
 }
 
-// Those that the agent has saved are newer than the Secret's.
+// Adds the managers that the agent has saved. That list is newer than the Secret's.
 static void add_saved_managers(struct node *n)
 {
 	struct error missing = {};
-	char *text = nullptr;
+	SCOPED_MEMORY char *text = nullptr;
 	if (credentials_read_text(n->tls_dir, MANAGER_LIST_FILE, &text, &missing) == 0)
 		(void)!kube_managers_parse(text, &n->managers, &missing);
-	memory_free(text);
 }
 
-static enum status conclude(const struct cli *cli, struct node *n, const char *result, const struct error *err)
+static enum status report_and_close_node(const struct cli *cli, struct node *n, const char *result,
+                                         const struct error *err)
 {
 	const char *name = config_text(n, "name");
 	if (err->code != 0)
@@ -136,12 +136,14 @@ static enum status conclude(const struct cli *cli, struct node *n, const char *r
 	credentials_unref(n->credentials);
 	if (err->code == ERR_UNAVAILABLE || err->code == ERR_TIMEOUT)
 		return STATUS_UNREACHABLE;
-	return err->code == 0 ? STATUS_DONE : err->code == ERR_INVALID ? STATUS_USAGE : STATUS_REFUSED;
+	if (err->code == 0)
+		return STATUS_DONE;
+	return err->code == ERR_INVALID ? STATUS_USAGE : STATUS_REFUSED;
 }
 
 // ---- join ----
 
-// A running pod's --address is out of date once the node has another one. The interface's best address replaces it.
+// A running pod's --address is out of date once the node has another address. The interface's best address replaces it.
 static void replace_lost_addresses(const struct node *n, const struct site_facts *f, struct site_request *r)
 {
 	const char *interface = json_string_value(json_object_get(json_object_get(n->config, "uplink"), "interface"));
@@ -156,26 +158,25 @@ static void replace_lost_addresses(const struct node *n, const struct site_facts
 			r->addresses[i] = best.addresses[i].prefix.addr;
 }
 
-static int identify(const struct options *o, const struct node *n, const char *cluster, struct site *s,
-                    struct error *err)
+static int identify_node(const struct options *o, const struct node *n, const char *cluster, struct site *s,
+                         struct error *err)
 {
 	char name[NAME_BYTES];
 	struct site_request r = { .verb = SITE_JOIN };
-	struct site_facts f = {};
-	if (request_read(o, &r, err) != 0)
-		return err->code;
+	SCOPED(facts_fini) struct site_facts f = {};
+	TRY(request_read(o, &r, err));
 	join_name_format(cluster, r.name, name);
 	if (!join_name_is_of(cluster, name) || !text_is_name(name))
 		return error_set(err, ERR_INVALID, "--name: must be a Node's name, got \"%.70s\"", r.name);
 	r.name = name;
-	const int code = network_read(&f.network, err);
-	if (code == 0 && n->follows)
+	TRY(network_read(&f.network, err));
+	if (n->follows)
 		replace_lost_addresses(n, &f, &r);
-	if (code == 0 && choice_make(&r, &f, s, err) == 0 &&
-	    !choice_find_address(&f.network, s->interface, &site_address(s, false)->addr)->is_ethernet)
-		error_set(err, ERR_INVALID, "--address: is on %s, but the agent needs an Ethernet interface", s->interface);
-	facts_fini(&f);
-	return err->code;
+	TRY(choice_make(&r, &f, s, err));
+	if (!choice_find_address(&f.network, s->interface, &site_address(s, false)->addr)->is_ethernet)
+		return error_set(err, ERR_INVALID, "--address: is on %s, but the agent needs an Ethernet interface",
+		                 s->interface);
+	return 0;
 }
 
 static bool has_address(const struct node *n, const char *field, const struct ip_addr *addr)
@@ -191,7 +192,7 @@ static bool has_joined(const struct node *n, const struct join_machine *m)
 	       has_address(n, "address", &m->addr) && has_address(n, "address6", &m->addr6);
 }
 
-// Managers that do not answer refuse nothing.
+// Returns true if a manager refuses the node's certificate and none accepts it. Silence does not count as a refusal.
 static bool is_refused(const struct node *n)
 {
 	static struct message replies[REPLICAS_MAX];
@@ -232,30 +233,23 @@ static int ask_managers(const struct node *n, struct enrolment *e, uint32_t limi
 	}
 }
 
-static int enrol(const struct options *o, struct node *n, const char *secret_dir, const struct join_machine *m,
-                 struct error *err)
+static int enrol_node(const struct options *o, struct node *n, const char *secret_dir, const struct join_machine *m,
+                      struct error *err)
 {
 	struct enrolment e = { .machine = *m, .roles = 1u << JOIN_AGENT, .timeout_ms = ANSWER_MS };
-	struct pki_pair request = {};
-	struct join_reply reply = {};
-	int code = kube_secret_read_token(secret_dir, KUBE_SECRET_AGENT_TOKEN, &e.token, err);
-	if (code == 0)
-		code = system_make_dir(n->tls_dir, 0700, err);
-	if (code == 0)
-		code = membership_keep_request(n->tls_dir, &request, err);
+	SCOPED(pki_pair_fini) struct pki_pair request = {};
+	SCOPED(enrol_reply_fini) struct join_reply reply = {};
+	TRY(kube_secret_read_token(secret_dir, KUBE_SECRET_AGENT_TOKEN, &e.token, err));
+	TRY(system_make_dir(n->tls_dir, 0700, err));
+	TRY(membership_keep_request(n->tls_dir, &request, err));
 	e.requests[JOIN_AGENT] = request.certificate;
-	if (code == 0)
-		code = ask_managers(n, &e, o->wait_ms != 0 ? o->wait_ms : JOIN_MS, &reply, err);
-	if (code == 0)
-		code = keys_write(n->tls_dir,
-		                  &(struct credentials_pem){ reply.authorities, reply.chains[JOIN_AGENT], request.key }, err);
-	if (code == 0) // it may be another site's
-		store_file_remove_copy(n->tls_dir);
+	TRY(ask_managers(n, &e, o->wait_ms != 0 ? o->wait_ms : JOIN_MS, &reply, err));
+	TRY(keys_write(n->tls_dir, &(struct credentials_pem){ reply.authorities, reply.chains[JOIN_AGENT], request.key },
+	               err));
+	store_file_remove_copy(n->tls_dir); // the copy may be another site's
 	for (uint32_t i = 0; i < reply.n_managers; i++)
 		kube_managers_add(&n->managers, reply.managers[i].api);
-	enrol_reply_fini(&reply);
-	pki_pair_fini(&request);
-	return code;
+	return 0;
 }
 
 // Fields that somebody has added stay, and so does the size of the flow table.
@@ -264,19 +258,17 @@ static int write_config(struct node *n, const struct site *s, struct error *err)
 	json_t *managers = json_array();
 	for (uint32_t i = 0; i < n->managers.n; i++)
 		json_array_append_new(managers, json_string(n->managers.items[i]));
-	json_t *fresh = configs_node(s, JOIN_AGENT, managers, facts_memory_mb());
+	json_auto_t *fresh = configs_node(s, JOIN_AGENT, managers, facts_memory_mb());
 	json_object_update_new(
 		fresh, json_pack("{s:s, s:s, s:s}", "tls", n->tls_dir, "state_dir", n->flows_dir, "local_socket", n->socket));
 	if (n->config == nullptr)
 		n->config = json_object();
 	if (json_object_get(n->config, "max_flows") != nullptr)
 		json_object_del(fresh, "max_flows");
-	json_t *old = json_deep_copy(n->config);
+	json_auto_t *old = json_deep_copy(n->config);
 	json_object_del(n->config, "address6");
 	json_object_update_recursive(n->config, fresh);
 	const bool is_same = json_equal(old, n->config) && system_is_used(n->config_path);
-	json_decref(old);
-	json_decref(fresh);
 	return is_same ? 0 : context_write_json(n->state_dir, CONFIG_FILE, json_incref(n->config), err);
 }
 
@@ -303,20 +295,18 @@ static int join_node(const struct options *o, struct node *n, const char *secret
 	struct site site = {};
 	if (kube_secret_read(secret_dir, &secret, err) != 0)
 		return n->credentials != nullptr ? keep_certificate(err) : err->code;
-	if (identify(o, n, secret.cluster, &site, err) != 0)
-		return err->code;
+	TRY(identify_node(o, n, secret.cluster, &site, err));
 	const struct join_machine machine = site_machine(&site);
 	const bool is_member = has_joined(n, &machine);
 	n->is_replaced = n->config != nullptr && !is_member;
 	n->managers = secret.managers;
 	add_saved_managers(n);
 	if (!is_member || is_refused(n)) {
-		if (enrol(o, n, secret_dir, &machine, err) != 0)
+		if (enrol_node(o, n, secret_dir, &machine, err) != 0)
 			return is_member ? keep_certificate(err) : restore_config(n, err);
 		*ret_is_new = true;
 	}
-	if (write_config(n, &site, err) != 0)
-		return err->code;
+	TRY(write_config(n, &site, err));
 	membership_forget_request(n->tls_dir);
 	return 0;
 }
@@ -331,16 +321,16 @@ static enum status join_once(struct cli *cli, const char *secret_dir, bool follo
 		cli_complain("this machine has an agent of its own, so the pod runs none. Give its addresses to the cluster "
 		             "with `anantactl dip set ADDRESS --tenant CLUSTER`");
 		(void)!system_remove(n.config_path, &err);
-		return conclude(cli, &n, "skipped", &err);
+		return report_and_close_node(cli, &n, "skipped", &err);
 	}
 	if (open_node(&n, o->operands[3], o->operands[4], &err) == 0 && join_node(o, &n, secret_dir, &is_new, &err) == 0 &&
 	    system_make_dir(n.run_dir, 0755, &err) == 0)
 		(void)!credentials_write_text(n.run_dir, MARK_FILE, "The agent of this directory runs in a pod.\n", false,
 		                              &err);
-	return conclude(cli, &n, is_new ? "joined" : "unchanged", &err);
+	return report_and_close_node(cli, &n, is_new ? "joined" : "unchanged", &err);
 }
 
-static enum status join(struct cli *cli, const char *secret_dir)
+static enum status run_join(struct cli *cli, const char *secret_dir)
 {
 	return join_once(cli, secret_dir, false);
 }
@@ -376,7 +366,7 @@ static bool needs_join(const struct options *o)
 }
 
 // The first process of a container gets only the signals that it waits for.
-static enum status follow(struct cli *cli, const char *secret_dir)
+static enum status run_follow(struct cli *cli, const char *secret_dir)
 {
 	const struct options *o = cli->options;
 	struct site_request request = { .verb = SITE_JOIN };
@@ -385,7 +375,7 @@ static enum status follow(struct cli *cli, const char *secret_dir)
 	struct timespec pause = {};
 	sigset_t signals;
 	if (request_read(o, &request, &err) != 0 || find_paths(&n, o->operands[3], o->operands[4], &err) != 0)
-		return conclude(cli, &n, "", &err);
+		return report_and_close_node(cli, &n, "", &err);
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTERM);
 	sigaddset(&signals, SIGINT);
@@ -413,18 +403,18 @@ static int count_attached(const struct node *n, uint32_t *ret_n, struct error *e
 	return 0;
 }
 
-static enum status ready(struct cli *cli, const char *run_dir)
+static enum status run_ready(struct cli *cli, const char *run_dir)
 {
 	struct node n = {};
 	struct error err = {};
 	uint32_t n_attached;
 	if (is_skipped(cli->options, &n, run_dir, run_dir))
-		return conclude(cli, &n, "skipped", &err);
+		return report_and_close_node(cli, &n, "skipped", &err);
 	if (find_paths(&n, run_dir, run_dir, &err) == 0 && count_attached(&n, &n_attached, &err) == 0 && n_attached == 0)
 		error_set(&err, ERR_UNAVAILABLE, "the agent does not serve the node's address yet; its log says why");
 	if (err.code == 0 && !readiness_of_pod()) // the answer may be that of the previous pod's agent
 		error_set(&err, ERR_UNAVAILABLE, "this pod's agent is still starting");
-	return conclude(cli, &n, "ready", &err);
+	return report_and_close_node(cli, &n, "ready", &err);
 }
 
 static int remove_host(struct node *n, uint32_t timeout_ms, struct error *err)
@@ -437,8 +427,7 @@ static int remove_host(struct node *n, uint32_t timeout_ms, struct error *err)
 		kube_managers_add(&n->managers, json_string_value(json_array_get(listed, i)));
 	for (; config.n_managers < n->managers.n; config.n_managers++)
 		config.managers[config.n_managers] = n->managers.items[config.n_managers];
-	if (client_create(&config, &client, err) != 0)
-		return err->code;
+	TRY(client_create(&config, &client, err));
 	const int code = enrol_leave(client, err);
 	client_destroy(client);
 	return code;
@@ -453,8 +442,8 @@ static int leave_node(struct node *n, uint32_t timeout_ms, struct error *err)
 		                 n->config_path);
 	if (count_attached(n, &n_attached, &why) == 0)
 		return error_set(err, ERR_CONFLICT, "the agent still runs; take its pod off this node first");
-	if (system_is_used(n->mark) && system_run(WORDS("ananta-agent", "--clean-up"), err) != 0)
-		return err->code;
+	if (system_is_used(n->mark))
+		TRY(system_run(WORDS("ananta-agent", "--clean-up"), err));
 	if (n->credentials != nullptr && remove_host(n, timeout_ms, &why) != 0)
 		cli_complain("warning: run `anantactl host remove %s` on a manager: %s", config_text(n, "name"), why.text);
 	for (const char *const *suffix = WORDS(POD_LOCK_SUFFIX, POD_NEXT_SUFFIX, POD_COPY_SUFFIX); *suffix != nullptr;
@@ -467,34 +456,33 @@ static int leave_node(struct node *n, uint32_t timeout_ms, struct error *err)
 		WORDS(n->flows_dir, n->socket, n->mark, n->config != nullptr ? n->tls_dir : nullptr, n->config_path), err);
 }
 
-static enum status leave(struct cli *cli, const char *state_dir)
+static enum status run_leave(struct cli *cli, const char *state_dir)
 {
 	struct node n = {};
 	struct error err = {};
 	if (open_node(&n, state_dir, cli->options->operands[3], &err) == 0)
 		(void)leave_node(&n, cli->options->timeout_ms, &err);
-	return conclude(cli, &n, n.config != nullptr ? "left" : "unchanged", &err);
+	return report_and_close_node(cli, &n, n.config != nullptr ? "left" : "unchanged", &err);
 }
 
-// The site's mark outlasts a reset, as the filters do.
+// Removes the filters and run-time files of the pods' programs. The site's mark outlasts a reset, as the filters do.
 static int clean_programs(struct node *n, uint32_t timeout_ms, struct error *err)
 {
 	if (system_is_used(CHART_SITE_DIR "/etc/" POD_SITE_MARK) || system_is_used(CHART_SITE_DIR "/etc/" SITE_RECORD)) {
-		if (system_run(WORDS("ananta-mux", "--clean-up"), err) != 0 ||
-		    system_run(WORDS("ananta-agent", "--clean-up"), err) != 0)
-			return err->code;
+		TRY(system_run(WORDS("ananta-mux", "--clean-up"), err));
+		TRY(system_run(WORDS("ananta-agent", "--clean-up"), err));
 		return system_remove(SITE_AGENT_DIR, err);
 	}
-	if (find_paths(n, CHART_STATE_DIR, SITE_AGENT_DIR, err) != 0)
-		return err->code;
-	if (find_own_agent(n) == nullptr &&
-	    (open_node(n, CHART_STATE_DIR, SITE_AGENT_DIR, err) != 0 || leave_node(n, timeout_ms, err) != 0))
-		return err->code;
+	TRY(find_paths(n, CHART_STATE_DIR, SITE_AGENT_DIR, err));
+	if (find_own_agent(n) == nullptr) {
+		TRY(open_node(n, CHART_STATE_DIR, SITE_AGENT_DIR, err));
+		TRY(leave_node(n, timeout_ms, err));
+	}
 	(void)rmdir(SITE_AGENT_DIR); // only if it is empty
 	return 0;
 }
 
-static enum status clean(struct cli *cli, const char *operand)
+static enum status run_clean(struct cli *cli, const char *operand)
 {
 	struct node n = {};
 	struct error err = {};
@@ -502,7 +490,7 @@ static enum status clean(struct cli *cli, const char *operand)
 		error_set(&err, ERR_INVALID, "this deletes the keys and data of the chart's pods; confirm it with --yes");
 	else if (clean_programs(&n, cli->options->timeout_ms, &err) == 0)
 		(void)!system_remove_all(WORDS(CHART_STATE_DIR, CHART_SITE_DIR), &err);
-	return conclude(cli, &n, "cleaned", &err);
+	return report_and_close_node(cli, &n, "cleaned", &err);
 }
 
 // clang-format off
@@ -517,23 +505,23 @@ const struct command kubernetes_node_commands[] = {
 	{ "kubernetes", "join", CHANGES, TOPIC_KUBERNETES,
 	  "in the agent's pod: get the node's certificate if it has none, and write STATE-DIR/agent.json",
 	  "kubernetes join /etc/ananta/join /var/lib/ananta-node /run/ananta --name node1 --address 192.0.2.21",
-	  .run = join,
+	  .run = run_join,
 	  OPERANDS(OPERAND("SECRET-DIR", VALUE_TEXT), OPERAND("STATE-DIR", VALUE_TEXT), OPERAND("RUN-DIR", VALUE_TEXT)),
 	  OPTIONS(OPTION_NAME, OPTION_ADDRESS_OF_KUBERNETES, OPTION_SKIP_JOINED) },
 	{ "kubernetes", "follow", CHANGES, TOPIC_KUBERNETES,
 	  "in the agent's pod: keep running, and join again whenever the machine gets another address",
 	  "kubernetes follow /etc/ananta/join /var/lib/ananta-node /run/ananta --name node1 --address 192.0.2.21",
-	  .run = follow,
+	  .run = run_follow,
 	  OPERANDS(OPERAND("SECRET-DIR", VALUE_TEXT), OPERAND("STATE-DIR", VALUE_TEXT), OPERAND("RUN-DIR", VALUE_TEXT)),
 	  OPTIONS(OPTION_NAME, OPTION_ADDRESS_OF_KUBERNETES, OPTION_SKIP_JOINED) },
 	{ "kubernetes", "ready", CHANGES, TOPIC_KUBERNETES, "in the agent's pod: check that the agent serves the node",
-	  "kubernetes ready /run/ananta", .run = ready, OPERANDS(OPERAND("RUN-DIR", VALUE_TEXT)),
+	  "kubernetes ready /run/ananta", .run = run_ready, OPERANDS(OPERAND("RUN-DIR", VALUE_TEXT)),
 	  OPTIONS(OPTION_SKIP_JOINED) },
 	{ "kubernetes", "leave", CHANGES, TOPIC_KUBERNETES, "undo `kubernetes join` on a node whose agent has stopped",
-	  "kubernetes leave /var/lib/ananta-node /run/ananta", .run = leave,
+	  "kubernetes leave /var/lib/ananta-node /run/ananta", .run = run_leave,
 	  OPERANDS(OPERAND("STATE-DIR", VALUE_TEXT), OPERAND("RUN-DIR", VALUE_TEXT)) },
 	{ "kubernetes", "clean", CHANGES, TOPIC_KUBERNETES,
-	  "remove the filters and files that the chart's pods have left on a node", "kubernetes clean --yes", .run = clean,
+	  "remove the filters and files that the chart's pods have left on a node", "kubernetes clean --yes", .run = run_clean,
 	  OPTIONS(OPTION_YES) },
 	{ 0 },
 };

@@ -3,12 +3,15 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/io/os/clock.h"
 #include "manager/clients/api/plan/plan.h"
 #include "manager/clients/cli/kubernetes/cluster.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/queries/query_answer.h"
+
+SCOPED_PTR_DEFINE(struct kube_sync *, kube_sync_destroy)
 
 static const struct mono_time now; // no time passes, so nothing is tried again
 
@@ -35,8 +38,7 @@ static int read_services(struct preview *p, const json_t *items, struct error *e
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		struct preview_service *v = &p->services[p->n_services];
 		v->object = json_array_get(items, i);
-		if (kube_service_decode(v->object, &v->before, err) != 0)
-			return err->code;
+		TRY(kube_service_decode(v->object, &v->before, err));
 		const char *class = v->before->class;
 		v->has_class_to_add =
 			class != nullptr && (strstr(class, "metallb") != nullptr || strstr(class, "kube-vip") != nullptr);
@@ -46,8 +48,8 @@ static int read_services(struct preview *p, const json_t *items, struct error *e
 	return 0;
 }
 
-// As a watch would bring the Service after its last write.
-static int deliver(struct kube_sync *sync, const struct preview_service *v, uint32_t version)
+// Passes the Service to the controller as a watch would deliver it after the controller's last write.
+static int deliver_service(struct kube_sync *sync, const struct preview_service *v, uint32_t version)
 {
 	struct kube_service *s;
 	const struct kube_write *w = &v->after;
@@ -112,7 +114,7 @@ static int add_namespaces(const struct preview *p, struct kube_sync *sync)
 static int read_policies(struct preview *p, struct error *err)
 {
 	struct json_reader r;
-	json_t *config = json_pack("{s:{}, s:{}}", "pools", "pool_namespaces");
+	json_auto_t *config = json_pack("{s:{}, s:{}}", "pools", "pool_namespaces");
 	for (void *at = json_object_iter(p->pools); at != nullptr; at = json_object_iter_next(p->pools, at)) {
 		const char *name = json_object_iter_key(at);
 		const json_t *pool = json_object_iter_value(at);
@@ -129,55 +131,49 @@ static int read_policies(struct preview *p, struct error *err)
 	}
 	json_reader_init(&r, config, "", err);
 	kube_pool_policies_read(&r, &p->mapping.pools);
-	json_decref(config);
 	return err->code;
 }
 
 // ---- the managers ----
 
-static int fetch(struct preview *p, struct query q, struct change_list *found)
+static int fetch_objects(struct preview *p, struct query q, struct change_list *found)
 {
 	const struct identity who = token_tenant_identity(p->mapping.tenant);
 	struct query_answer answer = { .page.has_next = true };
-	int code = 0;
-	for (; code == 0 && answer.page.has_next; q.from = answer.page.next) {
+	for (; answer.page.has_next; q.from = answer.page.next) {
 		if (query_answer(&p->state, &who, &q, &answer, &(struct error){}) != 0)
 			return ERR_NO_MEMORY;
-		code = change_list_append_all(found, &answer.objects);
-		change_list_fini(&answer.objects);
+		SCOPED(change_list_fini) struct change_list objects = TAKE(answer.objects);
+		TRY(change_list_append_all(found, &objects));
 	}
-	return code;
+	return 0;
 }
 
 static int list_all(struct preview *p, struct kube_sync *sync)
 {
-	struct change_list found = {};
+	SCOPED(change_list_fini) struct change_list found = {};
 	kube_sync_on_leadership(sync, true);
 	for (enum kube_source source = 0; source < KUBE_SOURCES; source++)
 		kube_sync_list_begin(sync, source);
-	int code = add_node(sync);
-	if (code == 0)
-		code = add_namespaces(p, sync);
-	for (uint32_t i = 0; code == 0 && i < p->n_services; i++)
-		code = deliver(sync, &p->services[i], 0);
-	if (code == 0)
-		code = kube_cluster_copy_pools(&p->state.store, p->mapping.tenant, &found);
+	TRY(add_node(sync));
+	TRY(add_namespaces(p, sync));
+	for (uint32_t i = 0; i < p->n_services; i++)
+		TRY(deliver_service(sync, &p->services[i], 0));
+	TRY(kube_cluster_copy_pools(&p->state.store, p->mapping.tenant, &found));
 	kube_sync_on_pools(sync, &found);
-	if (code == 0)
-		code = fetch(p, query_name(OBJECT_VIP, QUERY_OWNER, p->mapping.owner, 0), &found);
+	TRY(fetch_objects(p, query_name(OBJECT_VIP, QUERY_OWNER, p->mapping.owner, 0), &found));
 	for (struct change *c = found.items; c < found.items + found.n; c++) {
 		if (c->key.kind != OBJECT_VIP)
 			continue;
 		kube_sync_on_vip(sync, c->vip, p->state.store.version);
 		c->vip = nullptr;
 	}
-	change_list_fini(&found);
 	for (enum kube_source source = 0; source < KUBE_SOURCES; source++)
 		kube_sync_list_end(sync, source, now);
-	return code;
+	return 0;
 }
 
-static int apply(struct preview *p, const struct kube_sync_request *r, struct error *err)
+static int apply_changes(struct preview *p, const struct kube_sync_request *r, struct error *err)
 {
 	struct state_command command = {
 		.time_ms = clock_ms(CLOCK_REALTIME),
@@ -194,30 +190,30 @@ static int apply(struct preview *p, const struct kube_sync_request *r, struct er
 	return code;
 }
 
-static int answer(struct preview *p, struct kube_sync *sync, const struct kube_sync_request *r)
+static int answer_request(struct preview *p, struct kube_sync *sync, const struct kube_sync_request *r)
 {
 	const struct query named = { .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = r->n_names, .addrs = r->names };
-	struct change_list found = {};
+	SCOPED(change_list_fini) struct change_list found = {};
 	struct error err = {};
-	const int code = r->changes.n > 0 ? apply(p, r, &err) : fetch(p, named, &found);
-	if (code != ERR_NO_MEMORY)
-		kube_sync_on_answer(sync, code != 0 ? &err : nullptr, p->state.store.version, &found, now);
-	change_list_fini(&found);
-	return code == ERR_NO_MEMORY ? code : 0;
+	const int code = r->changes.n > 0 ? apply_changes(p, r, &err) : fetch_objects(p, named, &found);
+	if (code == ERR_NO_MEMORY)
+		return code;
+	kube_sync_on_answer(sync, code != 0 ? &err : nullptr, p->state.store.version, &found, now);
+	return 0;
 }
 
 // ---- the whole ----
 
 // Carries out the controller's actions until it has none left.
-static int carry_out(struct preview *p, struct kube_sync *sync)
+static int run_actions(struct preview *p, struct kube_sync *sync)
 {
 	const struct kube_sync_request *request;
 	const struct kube_write *write;
 	struct kube_check *check;
-	int code = 0;
-	for (uint32_t version = 1; code == 0 && (code = kube_sync_step(sync, now)) == 0; version++) {
+	for (uint32_t version = 1;; version++) {
+		TRY(kube_sync_step(sync, now));
 		if ((request = kube_sync_next_request(sync)) != nullptr) {
-			code = answer(p, sync, request);
+			TRY(answer_request(p, sync, request));
 		} else if ((check = kube_sync_next_check(sync)) != nullptr) {
 			for (uint32_t i = 0; i < check->n_vips; i++)
 				check->vips[i].is_served = true;
@@ -227,13 +223,28 @@ static int carry_out(struct preview *p, struct kube_sync *sync)
 				sorted_lookup(&write->service->meta, p->services, p->n_services, sizeof *v, compare_meta);
 			v->after = *write;
 			v->after.service = nullptr;
-			code = deliver(sync, v, version);
+			TRY(deliver_service(sync, v, version));
 			kube_sync_on_written(sync, write, true, now);
 		} else if (mono_is_before(now, kube_sync_due(sync))) {
-			break;
+			return 0;
 		}
 	}
-	return code;
+}
+
+// Leaves no message in `err` for some failures with ERR_NO_MEMORY.
+static int simulate_controller(struct preview *p, const struct store *site, const json_t *items, struct error *err)
+{
+	const struct kube_sync_config config = {
+		.mapping = &p->mapping, .class = KUBE_CLASS, .is_default_class = true, .is_rebuilt = true, .relist_us = 1
+	};
+	SCOPED_PTR(kube_sync_destroy) struct kube_sync *sync = nullptr;
+	TRY(cluster_state_init(&p->state));
+	TRY(read_policies(p, err));
+	TRY(read_services(p, items, err));
+	TRY(plan_copy_objects(site, &p->state));
+	TRY(kube_sync_create(&config, &sync));
+	TRY(list_all(p, sync));
+	return run_actions(p, sync);
 }
 
 int preview_run(struct preview *p, const struct store *site, const json_t *items, struct error *err)
@@ -243,24 +254,7 @@ int preview_run(struct preview *p, const struct store *site, const json_t *items
 	text_format(m->owner, sizeof m->owner, "kubernetes/%s", m->cluster);
 	text_copy(m->cluster_uid, sizeof m->cluster_uid, "preview");
 	m->max_nodes = KUBE_MAX_NODES_DEFAULT;
-	const struct kube_sync_config config = {
-		.mapping = m, .class = KUBE_CLASS, .is_default_class = true, .is_rebuilt = true, .relist_us = 1
-	};
-	struct kube_sync *sync = nullptr;
-	int code = cluster_state_init(&p->state);
-	if (code == 0)
-		code = read_policies(p, err);
-	if (code == 0)
-		code = read_services(p, items, err);
-	if (code == 0)
-		code = plan_copy_objects(site, &p->state);
-	if (code == 0)
-		code = kube_sync_create(&config, &sync);
-	if (code == 0)
-		code = list_all(p, sync);
-	if (code == 0)
-		code = carry_out(p, sync);
-	kube_sync_destroy(sync);
+	const int code = simulate_controller(p, site, items, err);
 	return code == ERR_NO_MEMORY ? error_set(err, code, "out of memory") : code;
 }
 

@@ -8,7 +8,7 @@
 #include "manager/clients/api/metrics/cluster_metrics.h"
 #include "manager/clients/http/page_server.h"
 
-// Managers that are gone take two of them, and Prometheus waits for 10 s.
+// If managers are gone, a gathering takes two request timeouts. Prometheus waits for 10 s.
 enum { REQUEST_MS = 3000, READ_MS = 5000 };
 
 struct metrics_server {
@@ -17,7 +17,7 @@ struct metrics_server {
 	uv_loop_t loop;
 	uv_work_t work;
 	bool was_up;
-	// What the thread makes:
+	// The results of the thread:
 	bool is_up; // is there a leader, and has it answered?
 	bool has_no_leader;
 	char *text; // NULL: there was no memory
@@ -26,7 +26,7 @@ struct metrics_server {
 
 // ---- on a thread, which may wait for answers ----
 
-static void gather(uv_work_t *work)
+static void gather_metrics(uv_work_t *work)
 {
 	struct metrics_server *s = work->data;
 	struct cli cli = { .options = &s->options };
@@ -48,7 +48,7 @@ static void gather(uv_work_t *work)
 	malloc_trim(0); // the next gathering is seconds away
 }
 
-// ---- on the loop's ----
+// ---- on the loop's thread ----
 
 static void on_gathered(uv_work_t *work, int code)
 {
@@ -65,7 +65,7 @@ static void on_gathered(uv_work_t *work, int code)
 static void on_wanted(struct page_server *page, void *user)
 {
 	struct metrics_server *s = user;
-	(void)uv_queue_work(&s->loop, &s->work, gather, on_gathered); // fails only without a function
+	(void)uv_queue_work(&s->loop, &s->work, gather_metrics, on_gathered); // fails only without a function
 }
 
 enum status metrics_server_run(struct cli *cli, const char *address)
@@ -86,7 +86,7 @@ enum status metrics_server_run(struct cli *cli, const char *address)
 	if (s->options.timeout_ms > REQUEST_MS)
 		s->options.timeout_ms = REQUEST_MS;
 	s->was_up = true;
-	mallopt(M_ARENA_MAX, 1); // one for each of libuv's threads would keep what a gathering took at most
+	mallopt(M_ARENA_MAX, 1); // an arena for each of libuv's threads would keep a gathering's peak memory
 	mallopt(M_MMAP_THRESHOLD, 1 << 20);
 	s->work.data = s;
 	if (uv_loop_init(&s->loop) != 0 || http_listen_parse(address, METRICS_PORT, &config.listen, &err) != 0 ||

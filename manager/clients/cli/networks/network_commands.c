@@ -1,4 +1,5 @@
 // anantactl network ...: private networks.
+#include "common/base/scope.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/vips/changes/apply_commands.h"
 #include "manager/clients/cli/shell/binding.h"
@@ -9,7 +10,7 @@
 
 // ---- create ----
 
-// The reader's "subnets[1]" is the option "--subnet".
+// Validates the document, and names the option in an error: the field "subnets[1]" becomes "--subnet".
 static enum status check_document(json_t *document)
 {
 	struct network *n = nullptr;
@@ -23,7 +24,7 @@ static enum status check_document(json_t *document)
 	return STATUS_USAGE;
 }
 
-// Takes the document. To repeat the command is no error.
+// Creates the network, and takes ownership of the document. Repeating the command is not an error.
 static enum status submit_new(struct cli *cli, json_t *document)
 {
 	struct api_call call;
@@ -33,13 +34,14 @@ static enum status submit_new(struct cli *cli, json_t *document)
 	json_object_update_new(cli->args, json_pack("{s:s, s:s, s:o, s:i}", "tenant", tenant, "network", name, "document",
 	                                            document, "if_version", 0));
 	enum status status = cli_try(cli, "network.put", json_copy(cli->args), &call, &result);
+	if (status != STATUS_DONE)
+		return status;
 	if (error_reason(&call.err) == REASON_PRECONDITION)
 		error_set(&call.err, ERR_CONFLICT,
 		          "network: %s@%s exists with another configuration; change it with `anantactl network set` or "
 		          "`network apply`",
 		          name, tenant);
-	if (status == STATUS_DONE)
-		status = cli_conclude(cli, &call.err, &result);
+	status = cli_conclude(cli, &call.err, &result);
 	if (result == nullptr)
 		return status;
 	if (strcmp(json_get_text(result, "result"), "applied") == 0)
@@ -54,20 +56,19 @@ static enum status create_network(struct cli *cli, const char *operand)
 	if (cli_parse_network(cli, operand, &n) != STATUS_DONE)
 		return STATUS_USAGE;
 	const char *tenant = n.tenant;
-	json_t *document = json_pack("{s:s, s:s}", "network", n.name, "tenant", n.name); // until the tenant is known
+	json_auto_t *document = json_pack("{s:s, s:s}", "network", n.name, "tenant", n.name); // until the tenant is known
 	cli_put_list(document, "subnets", options_get(cli->options, "--subnet"));
 	cli_put_list(document, "dns", options_get(cli->options, "--dns"));
 	enum status status = check_document(document);
-	if (status == STATUS_DONE)
-		status = cli_connect(cli);
-	if (status == STATUS_DONE && tenant[0] == '\0' && cli_default_tenant(cli, &tenant, &err) != 0)
-		status = cli_report(&err);
-	if (status != STATUS_DONE) {
-		json_decref(document);
+	if (status != STATUS_DONE)
 		return status;
-	}
+	status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	if (tenant[0] == '\0' && cli_default_tenant(cli, &tenant, &err) != 0)
+		return cli_report(&err);
 	json_object_set_new(document, "tenant", json_string(tenant));
-	return submit_new(cli, document);
+	return submit_new(cli, TAKE(document));
 }
 
 // ---- show ----

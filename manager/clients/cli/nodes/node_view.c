@@ -16,13 +16,13 @@ static bool is_mux(const json_t *node)
 	return json_object_get(node, "hosts_not_reached") != nullptr;
 }
 
-static bool answers(const json_t *node)
+static bool has_answered(const json_t *node)
 {
 	return json_given(node, "packets") != nullptr;
 }
 
-// "first", or "first,second". Into ADDRESSES_BYTES.
-static const char *join(const json_t *node, const char *first, const char *second, char *buf)
+// Formats the values of two fields as "first" or "first,second". `buf` must have ADDRESSES_BYTES.
+static const char *join_fields(const json_t *node, const char *first, const char *second, char *buf)
 {
 	text_format(buf, ADDRESSES_BYTES, "%s%s%s", json_given(node, first) != nullptr ? json_get_text(node, first) : "-",
 	            json_given(node, second) != nullptr ? "," : "", json_get_text(node, second));
@@ -49,10 +49,11 @@ void node_view_add_row(struct table *t, json_t *node)
 		n_up += json_get_flag(json_array_get(sessions, i), "up");
 	if (json_array_size(sessions) > 0)
 		json_object_set_new(node, "bgp", json_sprintf("%zu/%zu", n_up, json_array_size(sessions)));
-	json_object_set_new(node, "address", json_string(join(node, "address", "address6", text)));
-	json_object_set_new(node, "state",
-	                    json_sprintf("%s%s", join(node, "state", "drain", text), is_behind(node) ? ",behind" : ""));
-	if (!answers(node))
+	json_object_set_new(node, "address", json_string(join_fields(node, "address", "address6", text)));
+	json_object_set_new(
+		node, "state",
+		json_sprintf("%s%s", join_fields(node, "state", "drain", text), is_behind(node) ? ",behind" : ""));
+	if (!has_answered(node))
 		json_object_del(node, "version");
 	table_add_row(t, node);
 }
@@ -116,7 +117,7 @@ static void print_section(const char *titles, json_t *rows)
 	putchar('\n');
 }
 
-// The counters of a mux's workers stand side by side. A mux with one worker has none.
+// Prints the counters of a mux's workers as a table. A mux with a single worker has no such counters.
 static void print_workers(const json_t *counters)
 {
 	static const char *const columns[] = {
@@ -164,7 +165,7 @@ void node_view_print(const json_t *node)
 	char text[ADDRESSES_BYTES];
 	const char *name = json_get_text(node, "name");
 	const char *since = json_get_text(node, "drained_since");
-	printf("name     %s\naddress  %s\nstate    %s\n", name, join(node, "address", "address6", text),
+	printf("name     %s\naddress  %s\nstate    %s\n", name, join_fields(node, "address", "address6", text),
 	       json_get_text(node, "state"));
 	if (json_get_flag(node, "shared"))
 		printf("uplink   shared with the machine%s\n", is_mux(node) ? "" : ", whose own addresses are DIPs");
@@ -177,7 +178,7 @@ void node_view_print(const json_t *node)
 		printf("reach    %s\n", json_get_text(node, "reach_text"));
 	print_outside(json_given(node, "outside"));
 	print_each(json_object_get(node, "added_prefixes"), "prefix   ", " (added)\n");
-	if (!answers(node))
+	if (!has_answered(node))
 		return;
 	printf("version  %" PRIu64 "\n", json_get_number(node, "version"));
 	if (is_mux(node))

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/input_file.h"
 #include "common/model/value_text.h"
 #include "common/tls/credentials.h"
@@ -28,8 +29,8 @@ static enum status read_revocation(const char *operand, enum revocation_status s
 	return STATUS_DONE;
 }
 
-static enum status submit(struct cli *cli, struct change *items, uint32_t n, const char *who, const char *what,
-                          json_t *warnings)
+static enum status submit_revocation_status(struct cli *cli, struct change *items, uint32_t n, const char *who,
+                                            const char *what, json_t *warnings)
 {
 	uint64_t version;
 	bool is_unchanged;
@@ -44,7 +45,7 @@ static enum status submit(struct cli *cli, struct change *items, uint32_t n, con
 	return change_report(cli, "identity", result);
 }
 
-// A mistyped name would be revoked without a word, and the stolen key would go on working.
+// Without this warning, a mistyped name would be revoked silently, and the stolen key would go on working.
 static json_t *warn_of_unknown_node(const struct store *state, const struct identity *who)
 {
 	const bool is_mux = who->role == IDENTITY_MUX;
@@ -54,42 +55,42 @@ static json_t *warn_of_unknown_node(const struct store *state, const struct iden
 	return json_pack("[o]", json_sprintf("the site knows no %s \"%s\"", is_mux ? "mux" : "host", who->name));
 }
 
-// Whoever could read the cluster's keys takes them along: nodes by a subscription, managers from their disks, operators by a backup.
-static enum status revoke(struct cli *cli, const char *operand)
+// Also rotates the cluster's keys if the identity could read them: nodes get them by a subscription, managers from
+// their disks, and operators by a backup.
+static enum status revoke_identity(struct cli *cli, const char *operand)
 {
 	struct change changes[2] = { [1].key.kind = OBJECT_KEYS };
 	const struct store *state = &cli->state;
 	const struct identity *who = &changes[0].standing.who;
 	enum status status = read_revocation(operand, STANDING_REVOKED, &changes[0]);
-	if (status == STATUS_DONE)
-		status =
-			cli_query(cli, query_name(who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, QUERY_KEY, who->name, 0));
+	if (status != STATUS_DONE)
+		return status;
+	status = cli_query(cli, query_name(who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, QUERY_KEY, who->name, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const bool knows_keys = who->role != IDENTITY_VIEWER && who->role != IDENTITY_PLACER &&
 	                        who->role != IDENTITY_TENANT && who->role != IDENTITY_GATEWAY;
-	return submit(cli, changes, knows_keys ? 2 : 1, operand, "revoked", warn_of_unknown_node(state, who));
+	return submit_revocation_status(cli, changes, knows_keys ? 2 : 1, operand, "revoked",
+	                                warn_of_unknown_node(state, who));
 }
 
 static int read_certificate(const char *path, struct certificate *ret_certificate, struct error *err)
 {
-	char *pem;
+	SCOPED_MEMORY char *pem = nullptr;
 	size_t n;
-	int code = input_file_read_text(path, PEM_MAX_BYTES, &pem, &n, err);
-	if (code != 0)
-		return code;
-	code = certificate_parse(pem, ret_certificate, err);
-	memory_free(pem);
-	return code == 0 ? 0 : error_prefix(err, "%s: ", input_file_name(path));
+	TRY(input_file_read_text(path, PEM_MAX_BYTES, &pem, &n, err));
+	if (certificate_parse(pem, ret_certificate, err) != 0)
+		return error_prefix(err, "%s: ", input_file_name(path));
+	return 0;
 }
 
-// An authority dates a certificate back by an hour at most. One that is older than that may be the stolen one.
+// A CA backdates a certificate by an hour at most. A certificate that predates the revocation by more than that may be
+// the stolen one.
 int certificates_admit(const char *path, const struct standing *old, struct standing *next, struct error *err)
 {
 	char owner[CERTIFICATE_OWNER_BYTES];
 	struct certificate c = {};
-	if (read_certificate(path, &c, err) != 0)
-		return err->code;
+	TRY(read_certificate(path, &c, err));
 	if (!identity_equal(&c.identity, &next->who))
 		return error_set(err, ERR_INVALID, "is the certificate of %s", certificate_format_owner(&c, owner));
 	if (old != nullptr && c.from_s + PKI_SKEW_S < old->revoked_ms / 1000)
@@ -99,14 +100,15 @@ int certificates_admit(const char *path, const struct standing *old, struct stan
 	return 0;
 }
 
-static enum status admit(struct cli *cli, const char *operand)
+static enum status admit_identity(struct cli *cli, const char *operand)
 {
 	const char *path = options_get(cli->options, "--file");
 	struct change change;
 	struct error err = {};
 	enum status status = read_revocation(operand, STANDING_ADMITTED, &change);
-	if (status == STATUS_DONE)
-		status = cli_query(cli, query_addr(OBJECT_STANDING, QUERY_KEY, &change.standing.id, 0));
+	if (status != STATUS_DONE)
+		return status;
+	status = cli_query(cli, query_addr(OBJECT_STANDING, QUERY_KEY, &change.standing.id, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const struct standing *old = store_lookup_standing(&cli->state, &change.standing.who);
@@ -118,15 +120,15 @@ static enum status admit(struct cli *cli, const char *operand)
 		cli_complain("-f: %s", err.text);
 		return STATUS_USAGE;
 	}
-	return submit(cli, &change, 1, operand, "admitted", nullptr);
+	return submit_revocation_status(cli, &change, 1, operand, "admitted", nullptr);
 }
 
-static enum status forget(struct cli *cli, const char *operand)
+static enum status forget_identity(struct cli *cli, const char *operand)
 {
 	struct change change;
 	const enum status status = read_revocation(operand, STANDING_ADMITTED, &change);
 	change.is_delete = true;
-	return status != STATUS_DONE ? status : submit(cli, &change, 1, operand, "forgotten", nullptr);
+	return status != STATUS_DONE ? status : submit_revocation_status(cli, &change, 1, operand, "forgotten", nullptr);
 }
 
 // ---- the list ----
@@ -159,54 +161,50 @@ static int compare_last_seen(const void *a, const void *b)
 
 int certificates_fetch(struct cli *cli, struct sighting **items, uint32_t *n, struct error *err)
 {
-	struct message reply = { .sightings.more = true };
-	int code = 0;
-	while (code == 0 && reply.sightings.more) {
-		code = client_request(cli->client, &(struct message){ .type = MESSAGE_SIGHTINGS_REQUEST, .skip = *n },
-		                      MESSAGE_SIGHTINGS_REPLY, &reply, err);
-		if (code != 0 || reply.sightings.n == 0)
-			return code;
+	for (bool has_more = true; has_more;) {
+		const struct message request = { .type = MESSAGE_SIGHTINGS_REQUEST, .skip = *n };
+		SCOPED(message_fini) struct message reply = {};
+		TRY(client_request(cli->client, &request, MESSAGE_SIGHTINGS_REPLY, &reply, err));
+		if (reply.sightings.n == 0)
+			break;
 		struct sighting *all = memory_resize(*items, *n + reply.sightings.n, sizeof *all);
-		if (all != nullptr) {
-			memcpy(all + *n, reply.sightings.items, reply.sightings.n * sizeof *all);
-			*items = all;
-			*n += reply.sightings.n;
-		} else {
-			code = error_set(err, ERR_NO_MEMORY, "out of memory");
-		}
-		message_fini(&reply);
+		if (all == nullptr)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		memcpy(all + *n, reply.sightings.items, reply.sightings.n * sizeof *all);
+		*items = all;
+		*n += reply.sightings.n;
+		has_more = reply.sightings.more;
 	}
-	return code;
+	return 0;
 }
 
 static enum status list_certificates(struct cli *cli, const char *operand)
 {
-	struct sighting *items = nullptr;
+	SCOPED_MEMORY struct sighting *items = nullptr;
 	uint32_t n = 0;
 	struct error err = {};
-	enum status status = cli_query(cli, query_all(OBJECT_STANDING, 0));
 	struct leader_time now = {};
-	if (status == STATUS_DONE && leader_time_fetch(cli->client, &now, &err) != 0)
-		status = cli_report(&err);
-	if (status == STATUS_DONE && certificates_fetch(cli, &items, &n, &err) != 0)
-		status = cli_report(&err);
-	if (status == STATUS_DONE) {
-		json_t *rows = json_array();
-		if (n > 0)
-			qsort(items, n, sizeof *items, compare_last_seen);
-		for (uint32_t i = 0; i < n; i++)
-			json_array_append_new(rows, make_row(&cli->state, &items[i], now.site_ms / 1000));
-		for (uint32_t i = 0; i < cli->state.standings.n; i++) {
-			const struct standing *s = store_at(&cli->state.standings, i);
-			if (s->state != STANDING_ADMITTED)
-				json_array_append_new(rows, json_pack("{s:s, s:s, s:o}", "identity", IDENTITY_TEXT(&s->who), "state",
-				                                      revocation_status_name(s->state), "revoked",
-				                                      json_from_time(s->revoked_ms)));
-		}
-		cli_print_rows(cli, "IDENTITY STATE UNTIL <DAYS=days_left FROM <CONNECTIONS", rows);
+	const enum status status = cli_query(cli, query_all(OBJECT_STANDING, 0));
+	if (status != STATUS_DONE)
+		return status;
+	if (leader_time_fetch(cli->client, &now, &err) != 0)
+		return cli_report(&err);
+	if (certificates_fetch(cli, &items, &n, &err) != 0)
+		return cli_report(&err);
+	json_t *rows = json_array();
+	if (n > 0)
+		qsort(items, n, sizeof *items, compare_last_seen);
+	for (uint32_t i = 0; i < n; i++)
+		json_array_append_new(rows, make_row(&cli->state, &items[i], now.site_ms / 1000));
+	for (uint32_t i = 0; i < cli->state.standings.n; i++) {
+		const struct standing *s = store_at(&cli->state.standings, i);
+		if (s->state != STANDING_ADMITTED)
+			json_array_append_new(rows, json_pack("{s:s, s:s, s:o}", "identity", IDENTITY_TEXT(&s->who), "state",
+			                                      revocation_status_name(s->state), "revoked",
+			                                      json_from_time(s->revoked_ms)));
 	}
-	memory_free(items);
-	return status;
+	cli_print_rows(cli, "IDENTITY STATE UNTIL <DAYS=days_left FROM <CONNECTIONS", rows);
+	return STATUS_DONE;
 }
 
 // clang-format off
@@ -216,14 +214,14 @@ const struct command standing_commands[] = {
 	  "pki list", .run = list_certificates },
 	{ "pki", "revoke", CHANGES, TOPIC_ACCESS,
 	  "refuse all certificates of an identity, close its connections, and rotate the site's keys",
-	  "pki revoke agent/host1", .run = revoke, OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)), OPTIONS(OPTION_WAIT) },
+	  "pki revoke agent/host1", .run = revoke_identity, OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)), OPTIONS(OPTION_WAIT) },
 	{ "pki", "admit", CHANGES, TOPIC_ACCESS, "readmit a removed node or a revoked identity",
-	  "pki admit agent/host1 -f authority/agent-host1/tls.crt", .run = admit,
+	  "pki admit agent/host1 -f authority/agent-host1/tls.crt", .run = admit_identity,
 	  OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)),
 	  OPTIONS(OPTION("--file", "FILE", VALUE_TEXT, "the new certificate of a revoked identity", .letter = 'f')) },
 	{ "pki", "forget", CHANGES, TOPIC_ACCESS,
 	  "delete a revocation or removal. All unexpired certificates of the identity are valid again",
-	  "pki forget agent/host1", .run = forget, OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)) },
+	  "pki forget agent/host1", .run = forget_identity, OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)) },
 	{ 0 },
 };
 // clang-format on

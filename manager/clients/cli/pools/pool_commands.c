@@ -24,7 +24,7 @@ static bool check_name(const char *name)
 
 // ---- changes ----
 
-// NULL after a complaint.
+// Prints an error and returns NULL if an argument is wrong.
 static json_t *make_document(const struct options *o, const char *name)
 {
 	struct ip_addr addr;
@@ -111,7 +111,7 @@ static enum status set_pool(struct cli *cli, const char *operand)
 
 // ---- views ----
 
-// A row for each family of each pool.
+// Prints a row for each address family of each pool.
 static void print_pools(const json_t *pools)
 {
 	json_t *rows = json_array();
@@ -147,11 +147,10 @@ static void print_advertisements(json_t *list)
 
 static enum status add_holders(struct cli *cli, const char *name, const char *state, json_t *holders)
 {
-	json_t *page = nullptr;
+	json_auto_t *page = nullptr;
 	const enum status status =
 		cli_call(cli, "pool.holders", json_pack("{s:s, s:s}", "name", name, "state", state), &page);
 	json_array_extend(holders, json_object_get(page, "items"));
-	json_decref(page);
 	return status;
 }
 
@@ -170,22 +169,24 @@ static enum status show_pool(struct cli *cli, const char *operand)
 	enum status status = check_name(operand) ? cli_perform(cli, "pool.show", &pool) : STATUS_USAGE;
 	if (status != STATUS_DONE)
 		return status;
-	json_t *pools = json_pack("[o]", pool);
+	json_auto_t *pools = json_pack("[o]", pool);
 	json_t *holders = json_array();
 	json_object_set_new(pool, "holders", holders);
 	status = add_holders(cli, operand, "used", holders);
-	if (status == STATUS_DONE)
-		status = add_holders(cli, operand, "resting", holders);
-	if (status == STATUS_DONE && cli->options->is_json) {
+	if (status != STATUS_DONE)
+		return status;
+	status = add_holders(cli, operand, "resting", holders);
+	if (status != STATUS_DONE)
+		return status;
+	if (cli->options->is_json) {
 		cli_print_json(json_incref(pool));
-	} else if (status == STATUS_DONE) {
-		print_pools(pools);
-		putchar('\n');
-		print_advertisements(json_object_get(pool, "announce"));
-		table_print_rows("ADDRESS TENANT NAME STATE UNTIL", json_incref(holders));
+		return STATUS_DONE;
 	}
-	json_decref(pools);
-	return status;
+	print_pools(pools);
+	putchar('\n');
+	print_advertisements(json_object_get(pool, "announce"));
+	table_print_rows("ADDRESS TENANT NAME STATE UNTIL", json_incref(holders));
+	return STATUS_DONE;
 }
 
 // clang-format off

@@ -1,4 +1,5 @@
 // Translates L2Advertisements, BGPAdvertisements and Communities.
+#include "common/base/scope.h"
 #include "common/model/routes/community.h"
 #include "manager/clients/cli/kubernetes/metallb/translation.h"
 #include "manager/clients/kubernetes/decode/selector.h"
@@ -11,7 +12,7 @@ static bool has_item(const json_t *list, const json_t *item)
 	return false;
 }
 
-// Takes ownership.
+// Appends the item unless the list has an equal item. Takes ownership of the item.
 static void append_once(json_t *list, json_t *item)
 {
 	if (!has_item(list, item))
@@ -73,34 +74,31 @@ static json_t *read_preferences(struct json_reader *spec)
 	json_t *list = json_reader_array(spec, "preferredNodeSelectors", false);
 	for (size_t i = 0; spec->err->code == 0 && i < json_array_size(list); i++) {
 		struct json_reader r;
-		struct kube_selector selector = {};
+		SCOPED(kube_selector_fini) struct kube_selector selector = {};
 		uint64_t weight;
 		json_reader_init(&r, json_array_get(list, i), json_reader_path(spec, "preferredNodeSelectors", (int)i, path),
 		                 spec->err);
 		json_reader_u64(&r, "weight", 1, LIMIT_ADVERTISED_WEIGHT, &weight);
 		kube_selector_read(&r, "preference", &selector);
-		kube_selector_fini(&selector);
 		(void)!json_reader_finish(&r);
 	}
 	return json_array_size(list) > 0 ? list : nullptr;
 }
 
-// MetalLB's node answers its clients itself, so the network may have filters that stop replies from any other.
+// MetalLB's node answers its clients itself, so the network may have filters that stop replies from any other node.
 void translate_l2_advertisement(struct translation *t)
 {
-	json_t *pools = read_pools(t);
-	json_t *item = read_selection(t, "segment");
+	json_auto_t *pools = read_pools(t);
+	json_auto_t *item = read_selection(t, "segment");
 	json_object_set(item, "preferredNodeSelectors", read_preferences(&t->spec));
 	json_object_set(item, "interfaces", translation_read_texts(&t->spec, "interfaces"));
 	check_length(t, item, "interfaces", LIMIT_ADVERTISED_INTERFACES);
 	add_to_pools(pools, item);
-	json_decref(item);
-	json_decref(pools);
 }
 
 // ---- BGP ----
 
-// NULL: the text is no community.
+// Returns NULL if the text is not a community.
 static json_t *make_community(const char *text)
 {
 	char numbers[COMMUNITY_TEXT_BYTES];
@@ -136,7 +134,7 @@ static json_t *read_communities(struct translation *t)
 	return list;
 }
 
-// NULL: all peers.
+// Returns NULL if the advertisement applies to all peers.
 static json_t *read_peers(struct translation *t)
 {
 	const json_t *names = translation_read_texts(&t->spec, "peers");
@@ -162,8 +160,8 @@ static void read_aggregation(struct json_reader *r, const char *field, uint64_t 
 
 void translate_bgp_advertisement(struct translation *t)
 {
-	json_t *pools = read_pools(t);
-	json_t *item = read_selection(t, "bgp");
+	json_auto_t *pools = read_pools(t);
+	json_auto_t *item = read_selection(t, "bgp");
 	json_t *peers = read_peers(t);
 	const size_t n_peers = peers != nullptr ? json_array_size(peers) : json_object_size(t->peer_names);
 	json_object_set_new(item, "peers", peers);
@@ -177,6 +175,4 @@ void translate_bgp_advertisement(struct translation *t)
 		add_to_pools(pools, item);
 	else
 		translation_note(t, NOTE_INCOMPLETE, "it has no peer, so the values lack it");
-	json_decref(item);
-	json_decref(pools);
 }

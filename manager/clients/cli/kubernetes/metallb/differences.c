@@ -16,7 +16,7 @@ static enum advertise method_of(const json_t *item)
 	return strcmp(by, "segment") == 0 ? ADVERTISE_SEGMENT : ADVERTISE_NONE;
 }
 
-// False after the last one.
+// Reads the pool's range with this index. Returns false after the last range.
 static bool read_range(const json_t *pool, size_t index, struct addr_range *ret_range)
 {
 	const char *text = json_string_value(json_array_get(json_object_get(pool, "addresses"), index));
@@ -114,16 +114,16 @@ static json_t *make_names(const struct listed_name *names, uint32_t n)
 // The site knows only the selectors' results, so `true` stands for any selectors.
 static void describe_advertisement(json_t *set, const struct advertisement *a)
 {
-	json_t *item = json_pack("{s:o, s:o, s:o, s:I, s:i, s:i}", "interfaces", make_names(a->interfaces, a->n_interfaces),
-	                         "peers", make_names(a->peers, a->n_peers), "communities",
-	                         make_names(a->communities, a->n_communities), "localPref", (json_int_t)a->local_pref,
-	                         "aggregationLength", a->aggregate_bits[0], "aggregationLengthV6", a->aggregate_bits[1]);
+	json_auto_t *item =
+		json_pack("{s:o, s:o, s:o, s:I, s:i, s:i}", "interfaces", make_names(a->interfaces, a->n_interfaces), "peers",
+	              make_names(a->peers, a->n_peers), "communities", make_names(a->communities, a->n_communities),
+	              "localPref", (json_int_t)a->local_pref, "aggregationLength", a->aggregate_bits[0],
+	              "aggregationLengthV6", a->aggregate_bits[1]);
 	if (a->n_muxes > 0 && a->weight == 0)
 		json_object_set_new(item, "nodeSelectors", json_true());
 	if (a->selector[0] != '\0')
 		json_object_set_new(item, "serviceSelectors", json_true());
 	describe_item(set, a->by, item);
-	json_decref(item);
 }
 
 static void add_surplus(json_t *sentences, const char *pool, const char *who, json_t *set, const json_t *other)
@@ -137,8 +137,8 @@ static void add_surplus(json_t *sentences, const char *pool, const char *who, js
 static void compare_advertisements(const json_t *list, const struct store *site, const struct pool *pool,
                                    json_t *sentences)
 {
-	json_t *theirs = json_object();
-	json_t *ours = json_object();
+	json_auto_t *theirs = json_object();
+	json_auto_t *ours = json_object();
 	for (size_t i = 0; i < json_array_size(list); i++)
 		describe_item(theirs, method_of(json_array_get(list, i)), json_array_get(list, i));
 	for (uint32_t i = 0; i < pool->n_advertisements; i++)
@@ -147,13 +147,12 @@ static void compare_advertisements(const json_t *list, const struct store *site,
 		add_phrase(ours, site->settings.announces_on_segment ? ADVERTISE_SEGMENT : ADVERTISE_BGP, "", "");
 	add_surplus(sentences, pool->name, "MetalLB", theirs, ours);
 	add_surplus(sentences, pool->name, "the site", ours, theirs);
-	json_decref(theirs);
-	json_decref(ours);
 }
 
 // ---- the site ----
 
-// Moves the start of the range to the first address that the pool lacks. False: it lacks none.
+// Moves the start of the range to the first address that the pool lacks. Returns false if the pool covers the whole
+// range.
 static bool skip_covered(const struct pool *pool, struct addr_range *range)
 {
 	for (const struct addr_range *own = pool->ranges; own < pool->ranges + pool->n_ranges; own++) {
@@ -181,7 +180,7 @@ static void compare_pool(const char *name, const json_t *wanted, const struct st
 	compare_advertisements(json_object_get(wanted, "announce"), site, pool, sentences);
 }
 
-// NULL: a session with it is up.
+// Returns the words that say why no session with the peer is up, or NULL if a session is up.
 static const char *describe_sessions(const struct node_list *muxes, const struct ip_addr *peer)
 {
 	bool is_known = false;

@@ -93,7 +93,8 @@ static void read_bfd(struct translation *t, json_t *peer)
 		translation_note(t, NOTE_INCOMPLETE, "the input lacks its BFDProfile %s", name);
 }
 
-// An internal peer may be any number of hops away. But BFD differs for one hop and for several, and one is usual.
+// An internal peer may be any number of hops away. But single-hop BFD differs from multihop BFD, and a single hop is
+// the usual case.
 static void read_distance(struct translation *t, json_t *peer)
 {
 	bool is_multihop = false;
@@ -124,7 +125,7 @@ static json_t *read_secret_name(struct json_reader *spec)
 	return translation_read_text(&r, "name");
 }
 
-// A name that is made up has an underscore, so it is no other object's.
+// A generated name has an underscore, so it cannot be the name of another object.
 static json_t *make_name(const struct translation *t)
 {
 	const char *name = metallb_name_of(t->object);
@@ -180,7 +181,7 @@ static void add_peer(struct translation *t, json_t *peer, json_t *secret)
 
 void translate_peer(struct translation *t)
 {
-	json_t *peer = read_peer(t);
+	json_auto_t *peer = read_peer(t);
 	json_t *secret = read_secret_name(&t->spec);
 	const bool is_unnumbered = translation_read_text(&t->spec, "interface") != nullptr;
 	if (translation_read_text(&t->spec, "vrf") != nullptr)
@@ -191,7 +192,6 @@ void translate_peer(struct translation *t)
 		json_reader_fail(&t->spec, "peerAddress", "is required");
 	else
 		add_peer(t, peer, secret);
-	json_decref(peer);
 }
 
 void complete_peer(struct translation *t)

@@ -3,7 +3,7 @@
 #include "common/model/typed_addr.h"
 #include "manager/clients/cli/kubernetes/metallb/translation.h"
 
-// A prefix of MetalLB keeps both of its ends, and may have host bits.
+// In MetalLB, a prefix includes its first and last address, and may have host bits.
 static int parse_range(const char *text, struct addr_range *ret_range, struct error *err)
 {
 	struct ip_prefix prefix;
@@ -13,7 +13,7 @@ static int parse_range(const char *text, struct addr_range *ret_range, struct er
 	return addr_range_check(ret_range, err);
 }
 
-// Keeps the operator's spelling if it means the same here.
+// Keeps the operator's spelling of the range if Ananta reads it as the same range.
 static void append_range(json_t *list, const struct addr_range *range, const char *spelling)
 {
 	struct addr_range ours;

@@ -2,18 +2,18 @@
 
 #include <stdarg.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/kubernetes/decode/selector.h"
 
 void translation_note(struct translation *t, enum note_weight weight, const char *format, ...)
 {
 	va_list args;
 	va_start(args, format);
-	json_t *text = json_vsprintf(format, args);
+	json_auto_t *text = json_vsprintf(format, args);
 	va_end(args);
 	if (text != nullptr)
 		json_array_append_new(t->result->notes, json_sprintf("%s %s: %s", json_get_text(t->object, "kind"),
 		                                                     metallb_name_of(t->object), json_string_value(text)));
-	json_decref(text);
 	t->result->is_incomplete |= weight == NOTE_INCOMPLETE;
 }
 
@@ -65,11 +65,9 @@ json_t *translation_read_texts(struct json_reader *r, const char *field)
 
 json_t *translation_read_selectors(struct json_reader *r, const char *field)
 {
-	struct kube_selectors selectors = {};
+	SCOPED(kube_selectors_fini) struct kube_selectors selectors = {};
 	kube_selectors_read(r, field, &selectors);
-	const bool has_any = selectors.n > 0 && r->err->code == 0;
-	kube_selectors_fini(&selectors);
-	return has_any ? json_object_get(r->object, field) : nullptr;
+	return selectors.n > 0 && r->err->code == 0 ? json_object_get(r->object, field) : nullptr;
 }
 
 json_t *translation_read_number(struct json_reader *r, const char *field, uint64_t most)
@@ -83,13 +81,11 @@ bool translation_selects(json_t *parent, const char *field, const json_t *object
 {
 	struct error err = {};
 	struct json_reader r;
-	struct kube_selectors selectors = {};
-	struct kube_labels labels = {};
+	SCOPED(kube_selectors_fini) struct kube_selectors selectors = {};
+	SCOPED(kube_labels_fini) struct kube_labels labels = {};
 	json_reader_init(&r, parent, "", &err);
 	kube_selectors_read(&r, field, &selectors);
-	const bool is_read = err.code == 0 && kube_labels_decode(object, &labels) == 0;
-	const bool matches = is_read && kube_selectors_match(&selectors, &labels);
-	kube_labels_fini(&labels);
-	kube_selectors_fini(&selectors);
-	return matches;
+	if (err.code != 0 || kube_labels_decode(object, &labels) != 0)
+		return false;
+	return kube_selectors_match(&selectors, &labels);
 }

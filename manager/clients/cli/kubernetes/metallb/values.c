@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdcountof.h>
 
+#include "common/base/scope.h"
 #include "manager/clients/cli/kubernetes/metallb/translation.h"
 
 #define GROUP "metallb.io/"
@@ -12,7 +13,7 @@ static void refuse_old_pool(struct translation *t)
 	(void)error_set(t->spec.err, ERR_INVALID, "this kind is too old; convert it to an IPAddressPool first");
 }
 
-// A kind refers only to those before it.
+// Objects of each kind refer only to the kinds that come earlier in this table.
 static const struct kind_row {
 	const char *kind;
 	void (*translate)(struct translation *t);
@@ -61,13 +62,12 @@ static int translate_object(struct translation *t, const struct kind_row *row, s
 		return error_set(err, ERR_INVALID, "%s: metadata.name must have 1 to 253 letters, digits, dots and hyphens",
 		                 row->kind);
 	json_t *given = json_given(t->object, "spec");
-	json_t *spec = given != nullptr ? json_incref(given) : json_object();
+	json_auto_t *spec = given != nullptr ? json_incref(given) : json_object();
 	json_reader_init(&t->spec, spec, "spec.", err);
 	if (err->code == 0)
 		row->translate(t);
 	if (err->code == 0)
 		translation_note_unread(t, &t->spec);
-	json_decref(spec);
 	return err->code == 0 ? 0 : error_prefix(err, "%s %.70s: ", row->kind, name);
 }
 
@@ -76,8 +76,8 @@ static int translate_all(struct translation *t, struct error *err)
 	for (const struct kind_row *row = kinds; row < kinds + KINDS; row++) {
 		for (size_t i = 0; i < json_array_size(t->objects); i++) {
 			t->object = json_array_get(t->objects, i);
-			if (metallb_has_kind(t->object, row->kind) && translate_object(t, row, err) != 0)
-				return err->code;
+			if (metallb_has_kind(t->object, row->kind))
+				TRY(translate_object(t, row, err));
 		}
 	}
 	for (size_t i = 0; i < json_array_size(t->objects); i++) {

@@ -2,7 +2,7 @@
 
 #include "manager/clients/documents/yaml_print.h"
 
-// YAML reads JSON.
+// Prints a value on one line. It may use JSON, which is valid YAML.
 static void print_flow(const json_t *value, FILE *out)
 {
 	if (json_is_string(value) && yaml_is_plain_word(json_string_value(value)))
@@ -15,12 +15,11 @@ static void print_flow(const json_t *value, FILE *out)
 static void print_mapping(json_t *object, int indent, bool is_item, FILE *out)
 {
 	for (void *at = json_object_iter(object); at != nullptr; at = json_object_iter_next(object, at)) {
-		json_t *key = json_string(json_object_iter_key(at));
+		json_auto_t *key = json_string(json_object_iter_key(at));
 		json_t *value = json_object_iter_value(at);
 		if (at != json_object_iter(object))
 			fprintf(out, "\n%*s", indent, "");
 		print_flow(key, out);
-		json_decref(key);
 		fputc(':', out);
 		if (!is_item && json_is_object(value)) {
 			fprintf(out, "\n%*s", indent + 2, "");
