@@ -84,17 +84,19 @@ static int create_token(struct api_call *api, const struct sign_on_claim *claim)
 	return code != 0 ? error_copy(&api->err, &failure) : api->err.code;
 }
 
+static int find_or_create_token(struct api_call *proxy, const struct sign_on_claim *claim, const struct ip_addr *client)
+{
+	TRY(client_act_for(proxy->client, claim->proxy_secret, client, &proxy->err));
+	TRY(check_proxy(proxy, &claim->config->proxy));
+	const int code = find_token(proxy, claim->secret);
+	return code == ERR_NOT_FOUND ? create_token(proxy, claim) : code;
+}
+
 bool persons_provide_token(struct api_call *api, const struct sign_on_claim *claim, const struct ip_addr *client,
                            struct problem *p)
 {
 	struct api_call proxy = { .client = api->client, .managers = api->managers };
-	int code = client_act_for(proxy.client, claim->proxy_secret, client, &proxy.err);
-	if (code == 0)
-		code = check_proxy(&proxy, &claim->config->proxy);
-	if (code == 0)
-		code = find_token(&proxy, claim->secret);
-	if (code == ERR_NOT_FOUND)
-		code = create_token(&proxy, claim);
+	const int code = find_or_create_token(&proxy, claim, client);
 	api_call_clear(&proxy);
 	if (code == 0)
 		return true;
