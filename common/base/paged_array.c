@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 
 void paged_array_fini(struct paged_array *a)
 {
@@ -40,8 +41,8 @@ void paged_array_set(struct paged_array *a, uint32_t i, void *item)
 	*slot_of(a, i) = item;
 }
 
-// Page p has gained or lost an item.
-static void count(struct paged_array *a, uint32_t p, int step)
+// Updates the counts, and the starts of the later pages, after page p has gained or lost an item.
+static void adjust_counts(struct paged_array *a, uint32_t p, int step)
 {
 	a->n += (uint32_t)step;
 	a->pages[p].n += (uint32_t)step;
@@ -71,10 +72,9 @@ static int add_page(struct paged_array *a, uint32_t p, uint32_t start, uint32_t 
 }
 
 // Moves the items of page p from `keep` on to a new page.
-static int split(struct paged_array *a, uint32_t p, uint32_t keep)
+static int split_page(struct paged_array *a, uint32_t p, uint32_t keep)
 {
-	if (add_page(a, p + 1, a->starts[p] + keep, PAGED_ARRAY_PAGE) != 0)
-		return ERR_NO_MEMORY;
+	TRY(add_page(a, p + 1, a->starts[p] + keep, PAGED_ARRAY_PAGE));
 	struct array_page *page = &a->pages[p];
 	page[1].n = page->n - keep;
 	page->n = keep;
@@ -85,13 +85,12 @@ static int split(struct paged_array *a, uint32_t p, uint32_t keep)
 int paged_array_insert(struct paged_array *a, uint32_t i, void *item)
 {
 	CHECK(i <= a->n);
-	if (a->n_pages == 0 && add_page(a, 0, 0, 8) != 0)
-		return ERR_NO_MEMORY;
+	if (a->n_pages == 0)
+		TRY(add_page(a, 0, 0, 8));
 	uint32_t p = page_of(a, i);
 	if (a->pages[p].n == PAGED_ARRAY_PAGE) {
 		// Items that come in order, as a snapshot's do, leave full pages behind.
-		if (split(a, p, i == a->n ? PAGED_ARRAY_PAGE : PAGED_ARRAY_PAGE / 2) != 0)
-			return ERR_NO_MEMORY;
+		TRY(split_page(a, p, i == a->n ? PAGED_ARRAY_PAGE : PAGED_ARRAY_PAGE / 2));
 		p += i >= a->starts[p + 1];
 	}
 	struct array_page *page = &a->pages[p];
@@ -102,7 +101,7 @@ int paged_array_insert(struct paged_array *a, uint32_t i, void *item)
 	memmove(items + at + 1, items + at, (page->n - at) * sizeof *items);
 	items[at] = item;
 	page->items = items;
-	count(a, p, 1);
+	adjust_counts(a, p, 1);
 	return 0;
 }
 
@@ -115,7 +114,7 @@ static void drop_page(struct paged_array *a, uint32_t p)
 }
 
 // Joins pages p and p + 1 if they fill half a page at most. This bounds the memory of an array that has shrunk.
-static void join(struct paged_array *a, uint32_t p)
+static void join_pages(struct paged_array *a, uint32_t p)
 {
 	if (p + 1 >= a->n_pages || a->pages[p].n + a->pages[p + 1].n > PAGED_ARRAY_PAGE / 2)
 		return;
@@ -131,26 +130,23 @@ void paged_array_remove(struct paged_array *a, uint32_t i)
 	const uint32_t p = page_of(a, i);
 	const uint32_t at = i - a->starts[p];
 	const struct array_page *page = &a->pages[p];
-	count(a, p, -1);
+	adjust_counts(a, p, -1);
 	memmove(page->items + at, page->items + at + 1, (page->n - at) * sizeof *page->items);
 	if (page->n == 0)
 		drop_page(a, p);
-	join(a, p);
+	join_pages(a, p);
 	if (p > 0)
-		join(a, p - 1);
+		join_pages(a, p - 1);
 }
 
 int paged_array_copy(const struct paged_array *a, struct paged_array *ret_copy)
 {
-	struct paged_array copy = { .n = a->n };
+	SCOPED(paged_array_fini) struct paged_array copy = { .n = a->n };
 	for (uint32_t p = 0; p < a->n_pages; p++) {
-		if (add_page(&copy, p, a->starts[p], a->pages[p].capacity) != 0) {
-			paged_array_fini(&copy);
-			return ERR_NO_MEMORY;
-		}
+		TRY(add_page(&copy, p, a->starts[p], a->pages[p].capacity));
 		copy.pages[p].n = a->pages[p].n;
 		memcpy(copy.pages[p].items, a->pages[p].items, a->pages[p].n * sizeof(void *));
 	}
-	*ret_copy = copy;
+	*ret_copy = TAKE(copy);
 	return 0;
 }

@@ -9,7 +9,7 @@ struct export_loader {
 	struct export_loader_parts parts;
 	uv_timer_t timer;
 	uv_work_t work;
-	struct export_policy *copy; // for the pool's thread, as is `result`
+	struct export_policy *copy; // the thread pool uses this field and `result`
 	struct error result;
 	struct error failure; // of the last load
 	uint64_t generation; // of the copy
@@ -24,7 +24,7 @@ struct reported {
 	char objects[OBJECTS_MAX][NAME_BYTES];
 };
 
-static void report(struct export_loader *l, struct reported *r, const char *object, const char *cause)
+static void report_trouble(struct export_loader *l, struct reported *r, const char *object, const char *cause)
 {
 	for (uint32_t i = 0; i < r->n; i++)
 		if (strcmp(r->objects[i], object) == 0)
@@ -50,7 +50,8 @@ static void report_unknown_peers(struct export_loader *l, struct reported *r, co
 		if (has_peer(&l->parts.bgp->bgp, &rule->peers[i]))
 			continue;
 		text_format(object, sizeof object, "peer %s", rule->peers[i].name);
-		report(l, r, object, "a pool is announced to this peer, but bgp.peers has none with that name or address");
+		report_trouble(l, r, object,
+		               "a pool is announced to this peer, but bgp.peers has none with that name or address");
 	}
 }
 
@@ -59,21 +60,24 @@ static void report_missing_interfaces(struct export_loader *l, struct reported *
 	const struct bgp_config *c = &l->parts.bgp->bgp;
 	for (const struct bgp_peer *p = c->peers; p < c->peers + c->n_peers; p++)
 		if (bgp_peer_has_other_link(p) && export_peers_select(rule->peers, rule->n_peers, p->name, &p->address))
-			report(l, r, "interfaces",
-			       "a peer is outside the uplink's subnet, and the mux takes packets on another interface only if the "
-			       "pool's advertisement lists it in interfaces");
+			report_trouble(
+				l, r, "interfaces",
+				"a peer is outside the uplink's subnet, and the mux takes packets on another interface only if the "
+				"pool's advertisement lists it in interfaces");
 }
 
 static void report_missing_filter(struct export_loader *l, struct reported *r, const struct export_rule *rule)
 {
 	if (rule->n_peers > 0)
-		report(l, r, "peers",
-		       "a pool names its peers, but the routing daemon has your own configuration, so the mux withholds "
-		       "those routes");
+		report_trouble(
+			l, r, "peers",
+			"a pool names its peers, but the routing daemon has your own configuration, so the mux withholds "
+			"those routes");
 	else if (export_rule_needs_filter(rule))
-		report(l, r, "attributes",
-		       "a pool sets communities or local_pref, but the routing daemon has your own configuration, so the "
-		       "routes lack them");
+		report_trouble(
+			l, r, "attributes",
+			"a pool sets communities or local_pref, but the routing daemon has your own configuration, so the "
+			"routes lack them");
 }
 
 static void update_troubles(struct export_loader *l)
@@ -83,10 +87,11 @@ static void update_troubles(struct export_loader *l)
 	char cause[EVENT_CAUSE_BYTES];
 	if (l->failure.code != 0) {
 		text_format(cause, sizeof cause, "routes that need new filters are withheld: %s", l->failure.text);
-		report(l, &r, "filters", cause);
+		report_trouble(l, &r, "filters", cause);
 	}
 	if (p->has_overflowed)
-		report(l, &r, "limit", "the pools have too many different BGP advertisements, so some routes are withheld");
+		report_trouble(l, &r, "limit",
+		               "the pools have too many different BGP advertisements, so some routes are withheld");
 	for (const struct export_rule *rule = p->rules; rule <= p->rules + p->last_rule; rule++) {
 		if (rule->n_vips == 0 || !l->parts.has_daemon)
 			continue;
@@ -118,7 +123,7 @@ static void on_work(uv_work_t *work)
 		(void)!bgp_config_load_policy(l->parts.bgp, l->parts.node, l->parts.routes, l->copy, &l->result);
 }
 
-// After a failure the routes get their new tags all the same, since an old tag may allow peers that the pool forbids.
+// The routes get their new tags even after a failure, since an old tag may allow peers that the pool forbids.
 static void on_worked(uv_work_t *work, int status)
 {
 	struct export_loader *l = work->data;

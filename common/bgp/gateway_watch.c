@@ -1,6 +1,7 @@
 #include "common/bgp/gateway_watch.h"
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/bgp/learned_routes.h"
 #include "common/io/node/uplink/tap_routes.h"
 #include "common/model/conditions/conditions.h"
@@ -40,8 +41,8 @@ struct gateway_watch {
 	uint32_t n;
 	struct watched_gateway gateways[NODE_GATEWAYS_MAX];
 	bool is_unserved[2]; // IPv4, IPv6: there are gateways, and none answers
-	bool is_unknown; // of one of both
-	bool is_alone; // no gateway of either answers
+	bool is_unknown; // in some family, the state of every gateway is unknown
+	bool is_alone; // no gateway of either family answers
 };
 
 static struct gateway_set *choosing_set(const struct gateway_watch *w)
@@ -105,7 +106,7 @@ static void report_avoidance(const struct gateway_watch *w, struct watched_gatew
 
 // ---- Following the worker ----
 
-// True: something has changed.
+// Notes which address families have a gateway that answers. Returns true if something has changed.
 static bool update_service(struct gateway_watch *w, const struct gateway_view views[2])
 {
 	bool has_any[2] = { false, false };
@@ -181,19 +182,17 @@ int gateway_watch_create(uv_loop_t *loop, const struct gateway_watch_parts *part
                          struct error *err)
 {
 	const bool has_work = parts->node->n_gateways > 0 && !parts->node->uplink_is_shared;
-	struct gateway_watch *w = memory_array(1, sizeof *w);
+	SCOPED_MEMORY struct gateway_watch *w = memory_array(1, sizeof *w);
 	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (has_work && netlink_open(&w->netlink, err) != 0) {
-		memory_free(w);
-		return err->code;
-	}
+	if (has_work)
+		TRY(netlink_open(&w->netlink, err));
 	w->parts = *parts;
 	uv_timer_init(loop, &w->timer);
 	w->timer.data = w;
 	if (has_work)
 		start_watch(w);
-	*ret_watch = w;
+	*ret_watch = TAKE(w);
 	return 0;
 }
 

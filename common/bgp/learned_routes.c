@@ -2,13 +2,13 @@
 
 #include <linux/rtnetlink.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/log.h"
 #include "common/io/os/long_work.h"
 
 enum { LINE_BYTES = IP_ADDR_TEXT_BYTES + 8 };
 
-// An operator's IPv4 route may go with its interface, which has no notification of its own.
+// An operator's IPv4 route may vanish with its interface, and the kernel then sends no notification for the route.
 void learned_routes_on_notice(struct learned_routes *l, const struct netlink_notice *n)
 {
 	const bool is_learned = n->table - bird_learned_table(l->announced_table, 1) < NODE_GATEWAYS_MAX;
@@ -20,7 +20,7 @@ static uint32_t count_routers(const struct node_config *node)
 	return node->n_links > 0 ? node->n_links : node->n_gateways;
 }
 
-// `router` is a number as in struct bgp_peer.
+// Returns the gateway bits of a router. `router` counts from 1, as in struct bgp_peer.
 static uint32_t bits_of_router(const struct node_config *node, uint32_t router)
 {
 	if (node->n_links > 0)
@@ -38,7 +38,7 @@ static void read_tables(struct learned_routes *l, struct netlink *nl)
 	uint32_t drained[2] = { 0, 0 };
 	for (uint32_t router = 1; router <= count_routers(l->node); router++) {
 		const uint32_t table = bird_learned_table(l->announced_table, router);
-		struct netlink_route *routes;
+		SCOPED_MEMORY struct netlink_route *routes = nullptr;
 		uint32_t n;
 		if (netlink_list_routes(nl, table, NETLINK_PROTOCOL_ANY, &routes, &n, nullptr) != 0)
 			return;
@@ -50,7 +50,6 @@ static void read_tables(struct learned_routes *l, struct netlink *nl)
 			if (routes[i].type == RTN_PROHIBIT)
 				drained[is_ip6] |= bits_of_router(l->node, router);
 		}
-		memory_free(routes);
 	}
 	for (uint32_t family = 0; family < 2; family++) {
 		l->routes.has_default[family] = has_default[family];
@@ -60,7 +59,8 @@ static void read_tables(struct learned_routes *l, struct netlink *nl)
 	l->is_dirty = false;
 }
 
-// Any gateway may be a peer of an operator's daemon.
+// Returns the bits of the gateways that are BGP peers. If the operator configures the daemon, any gateway may be a
+// peer.
 static uint32_t find_peers(const struct learned_routes *l)
 {
 	const struct bgp_config *c = &l->bgp->bgp;
@@ -87,14 +87,13 @@ static void load_routers(struct learned_routes *l)
 {
 	struct error err = {};
 	char line[LINE_BYTES];
-	char *saved;
+	SCOPED_MEMORY char *saved = nullptr;
 	if (credentials_read_text(l->node->tls_dir, LEARNED_ROUTES_FILE, &saved, &err) != 0)
 		return;
 	for (uint32_t router = 1; router <= count_routers(l->node); router++)
 		for (uint32_t family = 0; family < 2; family++)
 			if (strstr(saved, format_line(l->node, router, family, line)) != nullptr)
 				l->routes.had_default[family] |= bits_of_router(l->node, router);
-	memory_free(saved);
 }
 
 static void save_routers(const struct learned_routes *l)

@@ -9,7 +9,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/routes/bird_sessions.h"
 
-#define BIRD "BIRD" // what its trouble is about
+#define BIRD "BIRD" // the object of the trouble bird-down
 
 enum pipe_state { PIPE_CLOSED, PIPE_CONNECTING, PIPE_READY, PIPE_ASKING, PIPE_CLOSING };
 
@@ -28,15 +28,15 @@ struct session_watch {
 	uv_connect_t connect;
 	uv_write_t write;
 	enum pipe_state pipe_state;
-	uint64_t asked_ms; // of the loop's time, as begun_ms
+	uint64_t asked_ms; // on the loop's clock, like begun_ms
 	char input[1024];
-	char line[256]; // of what has come, without its end
+	char line[256]; // the line that is being received, without its newline
 	uint32_t n_line;
-	struct bird_sessions answer; // as far as it has come
-	uint32_t n; // as BIRD said last,
+	struct bird_sessions answer; // the part that has arrived so far
+	uint32_t n; // the number of sessions in BIRD's last answer
 	struct bgp_session sessions[BGP_SESSIONS_MAX];
 	struct session_past past[BGP_SESSIONS_MAX];
-	bool has_more; // sessions than these
+	bool has_more; // BIRD has more sessions than fit here
 	bool has_answered; // ever
 	bool is_bird_down;
 	bool is_isolated;
@@ -67,7 +67,8 @@ static const char *name_router(const struct session_watch *w, const struct bgp_s
 	return buf;
 }
 
-// BIRD cycles through its states. An attempt that got as far as OPEN has proved the password right, so it says more than the pause after it.
+// Returns session i with the most informative of its recent states, since BIRD cycles through them. An attempt that got
+// as far as OPEN has proved the password right, so it says more than the pause after it.
 static struct bgp_session best_attempt(const struct session_watch *w, uint32_t i)
 {
 	struct bgp_session best = w->sessions[i];
@@ -76,7 +77,7 @@ static struct bgp_session best_attempt(const struct session_watch *w, uint32_t i
 	return best;
 }
 
-// NULL: the operator has configured the session.
+// Returns the configured peer of session i, or NULL if the operator has configured the session in BIRD.
 static const struct bgp_peer *peer_of(const struct session_watch *w, uint32_t i)
 {
 	const struct bgp_config *c = &w->parts.bgp->bgp;
@@ -103,7 +104,7 @@ static void add_configured(struct session_watch *w, uint32_t i)
 		s->suspects_ttl = bgp_session_is_silent(&best);
 }
 
-static const char *explain(const struct session_watch *w, uint32_t i, char why[EVENT_CAUSE_BYTES])
+static const char *explain_session(const struct session_watch *w, uint32_t i, char why[EVENT_CAUSE_BYTES])
 {
 	const struct bgp_session best = best_attempt(w, i);
 	if (lacks_source(peer_of(w, i)) && !w->past[i].was_up)
@@ -112,7 +113,8 @@ static const char *explain(const struct session_watch *w, uint32_t i, char why[E
 	return bgp_session_explain(&best, why, EVENT_CAUSE_BYTES);
 }
 
-// BFD's ports are fixed (RFC 5881 and 5883). The kernel lets two daemons bind one, and gives its packets to only one.
+// BFD's ports are fixed (RFC 5881 and 5883). The kernel lets two daemons bind the same port, and gives its packets to
+// only one of them.
 static void check_bfd_ports(struct session_watch *w)
 {
 	static const uint16_t ports[] = { 3784, 4784 };
@@ -145,7 +147,7 @@ static void report_session(struct session_watch *w, uint32_t i)
 	if (s->is_up)
 		node_trouble_end(w->parts.troubles, TROUBLE_BGP_DOWN, object);
 	else if (is_evaluated)
-		node_trouble_begin(w->parts.troubles, TROUBLE_BGP_DOWN, object, "%s", explain(w, i, why));
+		node_trouble_begin(w->parts.troubles, TROUBLE_BGP_DOWN, object, "%s", explain_session(w, i, why));
 	if (s->bfd != BFD_DOWN)
 		node_trouble_end(w->parts.troubles, TROUBLE_BFD_DOWN, object);
 	else if (is_evaluated && uv_now(w->loop) >= w->past[i].bfd_grace_until_ms)
@@ -160,7 +162,7 @@ static void forget_session(struct session_watch *w, const struct bgp_session *s)
 	node_trouble_end(w->parts.troubles, TROUBLE_BFD_DOWN, object);
 }
 
-static void judge(struct session_watch *w)
+static void update_isolation(struct session_watch *w)
 {
 	bool is_isolated = w->n > 0 || w->is_bird_down;
 	for (uint32_t i = 0; i < w->n; i++)
@@ -177,17 +179,17 @@ static void on_bird_down(struct session_watch *w, const char *why)
 	if (w->is_ending || !(w->has_answered || (is_ours && is_grace_over(w))))
 		return;
 	w->is_bird_down = true;
-	for (uint32_t i = 0; i < w->n; i++) // of them nothing is known
+	for (uint32_t i = 0; i < w->n; i++) // their states are unknown now
 		forget_session(w, &w->sessions[i]);
 	w->n = 0;
 	node_trouble_begin(w->parts.troubles, TROUBLE_BIRD_DOWN, BIRD,
 	                   "it does not answer on %s (%s): routers get no routes", w->parts.bgp->files.control, why);
-	judge(w);
+	update_isolation(w);
 }
 
-// ---- what BIRD says ----
+// ---- BIRD's answers ----
 
-static uint32_t find(const struct bgp_session *sessions, uint32_t n, const struct bgp_session *wanted)
+static uint32_t find_session(const struct bgp_session *sessions, uint32_t n, const struct bgp_session *wanted)
 {
 	uint32_t i = 0;
 	while (i < n && !bgp_session_is_same(&sessions[i], wanted))
@@ -195,7 +197,8 @@ static uint32_t find(const struct bgp_session *sessions, uint32_t n, const struc
 	return i;
 }
 
-// `k` is the session's index in the previous answer, or w->n.
+// Returns the history of a session, updated with its new state. `k` is the session's index in the previous answer, or
+// w->n if it is new.
 static struct session_past extend_past(const struct session_watch *w, uint32_t k, const struct bgp_session *s)
 {
 	const uint64_t now_ms = uv_now(w->loop);
@@ -219,10 +222,10 @@ static void use_answer(struct session_watch *w)
 	struct bird_sessions *a = &w->answer;
 	struct session_past past[BGP_SESSIONS_MAX];
 	for (uint32_t i = 0; i < w->n; i++)
-		if (find(a->items, a->n, &w->sessions[i]) == a->n)
+		if (find_session(a->items, a->n, &w->sessions[i]) == a->n)
 			forget_session(w, &w->sessions[i]);
 	for (uint32_t i = 0; i < a->n; i++) {
-		const uint32_t k = find(w->sessions, w->n, &a->items[i]);
+		const uint32_t k = find_session(w->sessions, w->n, &a->items[i]);
 		const bool is_same = k < w->n && w->sessions[k].is_up == a->items[i].is_up;
 		a->items[i].since_ms = is_same ? w->sessions[k].since_ms : clock_ms(CLOCK_REALTIME);
 		if (k < w->n)
@@ -245,10 +248,10 @@ static void use_answer(struct session_watch *w)
 	const bool has_other_speaker = w->parts.bgp->bgp.listen_port != 0; // otherwise only bfd-down is a fault
 	if (has_other_speaker && uv_now(w->loop) >= w->ports_due_ms)
 		check_bfd_ports(w);
-	judge(w);
+	update_isolation(w);
 }
 
-static void ask(struct session_watch *w, bool has_scan);
+static void send_query(struct session_watch *w, bool has_scan);
 
 static void take_input(struct session_watch *w, const char *bytes, size_t n)
 {
@@ -269,7 +272,7 @@ static void take_input(struct session_watch *w, const char *bytes, size_t n)
 	// BIRD 3 first reads the kernel's table after a second, but connects sooner. Its End-of-RIB would then make the
 	// routers flush a host's stale routes.
 	if (w->answer.greets_as_3 && w->parts.bgp->mode == BGP_WRITTEN && w->pipe_state == PIPE_READY)
-		ask(w, true);
+		send_query(w, true);
 }
 
 // ---- the control socket ----
@@ -313,7 +316,7 @@ static void on_written(uv_write_t *write, int status)
 		close_pipe(write->data, uv_strerror(status));
 }
 
-static void ask(struct session_watch *w, bool has_scan)
+static void send_query(struct session_watch *w, bool has_scan)
 {
 	const char *text = has_scan ? BIRD_SCAN_COMMAND BIRD_SESSIONS_QUERY : BIRD_SESSIONS_QUERY;
 	uv_buf_t query = uv_buf_init((char *)(uintptr_t)text, (unsigned)strlen(text));
@@ -335,7 +338,7 @@ static void on_connected(uv_connect_t *connect, int status)
 	if (status == 0)
 		status = uv_read_start((uv_stream_t *)&w->pipe, on_alloc, on_read);
 	if (status == 0)
-		ask(w, false);
+		send_query(w, false);
 	else
 		close_pipe(w, uv_strerror(status));
 }
@@ -358,7 +361,7 @@ static void on_timer(uv_timer_t *timer)
 	if (w->pipe_state == PIPE_CLOSED)
 		connect_to_bird(w);
 	else if (w->pipe_state == PIPE_READY)
-		ask(w, false);
+		send_query(w, false);
 	else if (is_waiting && uv_now(w->loop) - w->asked_ms >= BIRD_PATIENCE_MS)
 		close_pipe(w, "no answer");
 }
