@@ -109,7 +109,8 @@ static bool is_of_port(const struct cache_key *key)
 	return key->action == CACHE_WRAP || key->action == CACHE_SERVE;
 }
 
-// Fastpath's messages use port 0. An IPv6 packet with mapped addresses must not pass for one of IPv4.
+// Builds the cache key of a frame, and returns false if it has none. Port 0 has no key, since Fastpath's messages use
+// it. An IPv6 packet with mapped addresses must not pass for an IPv4 packet.
 static bool key_of(const uint8_t *frame, const struct capture_headers *h, enum cache_action action,
                    struct cache_key *ret_key)
 {
@@ -142,7 +143,7 @@ static uint64_t hash_of(const struct flow_cache *c, const struct cache_key *key)
 
 // Returns the place of the open entry with this key, or a free place if `key` is NULL. Returns NO_PLACE if there is
 // none.
-static uint32_t find(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
+static uint32_t find_place(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
 {
 	const uint16_t tag = key != nullptr ? cache_tag_of(hash) : CACHE_FREE;
 	for (uint32_t probe = 0; probe < CACHE_PROBES; probe++) {
@@ -161,11 +162,11 @@ static uint32_t find(const struct flow_cache *c, uint64_t hash, const struct cac
 // Returns the place of the entry that the filters use for this key.
 static uint32_t find_covering(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
 {
-	const uint32_t place = find(c, hash, key);
+	const uint32_t place = find_place(c, hash, key);
 	if (place != NO_PLACE || key->action != CACHE_WRAP)
 		return place;
 	const struct cache_key of_range = cache_range_key(key);
-	return find(c, hash_of(c, &of_range), &of_range);
+	return find_place(c, hash_of(c, &of_range), &of_range);
 }
 
 static void count_in_passed_sets(const struct flow_cache *c, uint32_t place, int change)
@@ -198,13 +199,13 @@ const struct cache_entry *flow_cache_find(const struct flow_cache *c, const stru
 
 bool flow_cache_has_carried(const struct flow_cache *c, const struct cache_key *key, uint32_t us)
 {
-	const uint32_t place = find(c, hash_of(c, key), key);
+	const uint32_t place = find_place(c, hash_of(c, key), key);
 	return place != NO_PLACE && c->notes[place].n_quiet_sweeps < us / CACHE_SWEEP_US;
 }
 
 uint64_t flow_cache_permit(const struct flow_cache *c, const struct cache_entry *e)
 {
-	return cache_permit(find(c, hash_of(c, &e->key), &e->key), e->version);
+	return cache_permit(find_place(c, hash_of(c, &e->key), &e->key), e->version);
 }
 
 // ---- Dry runs ----
@@ -275,7 +276,7 @@ static uint8_t heat_tag_of(uint64_t hash)
 	return (uint8_t)(hash >> 24);
 }
 
-static void prepare(struct flow_cache *c)
+static void prepare_dry_runs(struct flow_cache *c)
 {
 	struct punt_list punt_lists[2];
 	punt_list_init(punt_lists, c->capture);
@@ -325,7 +326,7 @@ static bool open_entry(struct flow_cache *c, const struct cache_dry_run *t, bool
 	const uint64_t hash = hash_of(c, &t->entry.key);
 	const uint64_t *vip = t->entry.key.action == CACHE_REPLY ? t->entry.addr : t->entry.key.dst;
 	const uint16_t owner = t->cookie.vip != 0 ? t->cookie.vip % CACHE_OWNERS : owner_of(c, vip);
-	const uint32_t place = find(c, hash, nullptr);
+	const uint32_t place = find_place(c, hash, nullptr);
 	if (place == NO_PLACE || c->n_owned[owner] >= c->memory.n_sets * CACHE_WAYS - c->totals.n_used)
 		return false;
 	const uint32_t counters = t->wants_counters ? counters_allocate(&c->counters, is_per_cpu) : 0;
@@ -392,7 +393,7 @@ static void close_entry(struct flow_cache *c, uint32_t place)
 
 void flow_cache_close(struct flow_cache *c, const struct cache_key *key)
 {
-	const uint32_t place = find(c, hash_of(c, key), key);
+	const uint32_t place = find_place(c, hash_of(c, key), key);
 	if (place != NO_PLACE)
 		close_entry(c, place);
 }
@@ -474,8 +475,8 @@ static void move_counters(struct flow_cache *c, uint32_t place, uint32_t n_packe
 
 // ---- Frames ----
 
-// Keeps a number until its frame has left. A number that finds no room is lost. The flow's next packet is then punted,
-// too, and brings another one.
+// Keeps a punt sequence number until its frame has left. A number that finds no room is lost. The flow's next packet is
+// then punted, too, and brings another number.
 static void keep_punt_seq(struct flow_cache *c, struct punt_seq stamp)
 {
 	if (c->n_punt_seqs > 0 && c->punt_seqs[c->n_punt_seqs - 1].lane == stamp.lane)
@@ -545,7 +546,7 @@ static bool begins_or_ends(const uint8_t *frame, uint32_t n_bytes, const struct 
 	       (at >= n_bytes || (frame[at] & (TCP_SYN | TCP_FIN | TCP_RST)) != 0);
 }
 
-static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t hash, bool starts_over)
+static void warm_flow(struct flow_cache *c, const struct cache_key *key, uint64_t hash, bool starts_over)
 {
 	struct heat *heat = &c->heat[heat_slot_of(hash)];
 	const uint8_t tag = heat_tag_of(hash);
@@ -560,7 +561,7 @@ static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t has
 	} else if (++heat->n == CACHE_HOT_PACKETS) {
 		heat->n = 0;
 		if (c->totals.n_used == 0) // no sweep runs while the cache is empty
-			prepare(c);
+			prepare_dry_runs(c);
 		try_new_key(c, key);
 	}
 }
@@ -570,7 +571,7 @@ static void on_packet(struct flow_cache *c, const struct cache_key *key, bool is
 	const uint64_t hash = hash_of(c, key);
 	const uint32_t place = is_of_port(key) || c->totals.n_of_flows > 0 ? find_covering(c, hash, key) : NO_PLACE;
 	if (place == NO_PLACE)
-		warm(c, key, hash, is_boundary);
+		warm_flow(c, key, hash, is_boundary);
 	else if (is_boundary)
 		close_entry(c, place);
 	else
@@ -730,7 +731,7 @@ bool flow_cache_sweep(struct flow_cache *c)
 	if (c->totals.n_used + c->arena.n_used == 0 || mono_elapsed_us(c->swept, c->now) < CACHE_SWEEP_US)
 		return false;
 	c->swept = c->now;
-	prepare(c);
+	prepare_dry_runs(c);
 	flow_cache_count(c);
 	c->counters.n_packets = c->n_packets;
 	c->n_packets = 0;
@@ -744,7 +745,7 @@ bool flow_cache_sweep(struct flow_cache *c)
 
 void flow_cache_review_some(struct flow_cache *c, uint16_t traits)
 {
-	prepare(c);
+	prepare_dry_runs(c);
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
 		if ((traits != 0 && (c->notes[place].cookie.traits & traits) == 0) || *tag_at(c, place) == CACHE_CLOSED)
 			continue;
@@ -760,7 +761,7 @@ void flow_cache_review_vips(struct flow_cache *c, uint16_t traits, const struct 
 	bool is_named[CACHE_OWNERS] = { false }; // spares the loop from reading the entries of other VIPs
 	for (uint32_t i = 0; i < n_vips; i++)
 		is_named[owner_of(c, (const uint64_t[]){ load64(vips[i].bytes), load64(vips[i].bytes + 8) })] = true;
-	prepare(c);
+	prepare_dry_runs(c);
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
 		const struct note *n = &c->notes[place];
 		const bool is_concerned = (n->cookie.traits & traits) != 0 || n->cookie.vip != 0 || is_named[n->owner];

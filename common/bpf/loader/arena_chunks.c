@@ -2,9 +2,9 @@
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
-#include <errno.h>
 #include <sys/mman.h>
-#include <unistd.h>
+
+#include "common/io/os/scoped.h"
 
 #define CHUNK_BYTES (ARENA_SLOTS_PER_CHUNK * sizeof(union arena_slot))
 
@@ -35,17 +35,11 @@ static bool add_chunk(const struct bpf_object *object, const struct cache_memory
 {
 	LIBBPF_OPTS(bpf_map_create_opts, options, .map_flags = BPF_F_MMAPABLE);
 	const int chunks = bpf_object__find_map_fd_by_name(object, "cache_chunks");
-	const int fd = bpf_map_create(BPF_MAP_TYPE_ARRAY, "cache_chunk", sizeof number, sizeof *m->arena,
-	                              ARENA_SLOTS_PER_CHUNK, &options);
-	if (fd < 0)
+	SCOPED_FD const int fd = bpf_map_create(BPF_MAP_TYPE_ARRAY, "cache_chunk", sizeof number, sizeof *m->arena,
+	                                        ARENA_SLOTS_PER_CHUNK, &options);
+	if (fd < 0 || bpf_map_update_elem(chunks, &number, &fd, BPF_ANY) != 0)
 		return false;
-	bool is_added = bpf_map_update_elem(chunks, &number, &fd, BPF_ANY) == 0;
-	if (is_added)
-		is_added = map_at(chunk_at(m, number), CHUNK_BYTES, fd);
-	const int cause = errno;
-	close(fd);
-	errno = cause;
-	return is_added;
+	return map_at(chunk_at(m, number), CHUNK_BYTES, fd);
 }
 
 bool arena_chunks_poll(const struct bpf_object *object, const struct cache_memory *m)

@@ -5,12 +5,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/scope.h"
 #include "common/io/netlink/kernel_repair.h"
 #include "common/io/node/uplink/tap_routes.h"
 #include "common/model/limits.h"
 #include "common/bpf/loader/shared_uplink.h"
 
-// The filters of ports (common/dpdk/packet_port.h) look alike, but only a mux's uplink has one at its egress.
+SCOPED_PTR_DEFINE(struct netlink *, netlink_close)
+
+// Removes the role's tc filters from a link. The filters of all ports (common/dpdk/packet_port.h) look alike, but only
+// a mux's uplink has a filter at its egress.
 static int give_back(struct netlink *nl, enum node_role role, uint32_t link_index, struct error *err)
 {
 	const bool is_of_mux = netlink_has_filter(nl, link_index, true);
@@ -37,7 +41,8 @@ static int give_back_all(struct netlink *nl, enum node_role role, struct error *
 	return code;
 }
 
-// The program may never have run with this file. A link that it has opened receives all multicast.
+// Gives the kernel back the interface that `fields` names. The program may never have run with this configuration file,
+// so only a link that receives all multicast counts as opened by the program.
 static int give_back_link(struct netlink *nl, const json_t *fields, struct error *err)
 {
 	const char *name = json_string_value(json_object_get(fields, "interface"));
@@ -57,15 +62,14 @@ static int give_back_link(struct netlink *nl, const json_t *fields, struct error
 
 static int give_back_uplink(struct netlink *nl, const char *path, struct error *err)
 {
-	json_t *root;
+	json_auto_t *root = nullptr;
 	if (path == nullptr || json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, &(struct error){}) != 0)
 		return 0;
 	const json_t *uplink = json_object_get(root, "uplink");
-	int code = give_back_link(nl, uplink, err);
-	for (size_t i = 0; code == 0 && i < NODE_LINKS; i++)
-		code = give_back_link(nl, json_array_get(json_object_get(uplink, "links"), i), err);
-	json_decref(root);
-	return code;
+	TRY(give_back_link(nl, uplink, err));
+	for (size_t i = 0; i < NODE_LINKS; i++)
+		TRY(give_back_link(nl, json_array_get(json_object_get(uplink, "links"), i), err));
+	return 0;
 }
 
 static int open_if_stopped(enum node_role role, struct netlink **ret_netlink, struct error *err)
@@ -78,31 +82,30 @@ static int open_if_stopped(enum node_role role, struct netlink **ret_netlink, st
 int clean_up_release(const char *program, enum node_role role)
 {
 	struct error err = {};
-	struct netlink *nl = nullptr;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
 	int code = open_if_stopped(role, &nl, &err);
 	if (code == 0)
 		code = shared_uplink_release(nl, role, &err);
-	netlink_close(nl);
 	if (code != 0)
 		fprintf(stderr, "%s: --release: %s\n", program, err.text);
 	return code == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
+static int remove_kernel_state(enum node_role role, const char *path, struct error *err)
+{
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
+	TRY(open_if_stopped(role, &nl, err));
+	TRY(shared_uplink_remove(nl, role, err));
+	TRY(give_back_all(nl, role, err));
+	tap_routes_remove(nl, role);
+	return give_back_uplink(nl, path, err);
+}
+
 int clean_up(const char *program, enum node_role role, const char *path)
 {
 	struct error err = {};
-	struct netlink *nl = nullptr;
-	int code = open_if_stopped(role, &nl, &err);
-	if (code == 0)
-		code = shared_uplink_remove(nl, role, &err);
-	if (code == 0)
-		code = give_back_all(nl, role, &err);
-	if (code == 0)
-		tap_routes_remove(nl, role);
-	if (code == 0)
-		code = give_back_uplink(nl, path, &err);
-	netlink_close(nl);
-	if (code != 0)
-		fprintf(stderr, "%s: --clean-up: %s\n", program, err.text);
-	return code == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+	if (remove_kernel_state(role, path, &err) == 0)
+		return EXIT_SUCCESS;
+	fprintf(stderr, "%s: --clean-up: %s\n", program, err.text);
+	return EXIT_FAILURE;
 }

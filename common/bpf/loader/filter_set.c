@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/random.h>
-#include <unistd.h>
 
 #include "common/bpf/cache/mux_layout.h"
+#include "common/io/os/scoped.h"
 #include "common/model/limits.h"
 #include "common/bpf/loader/arena_chunks.h"
 #include "common/bpf/loader/inspect.h"
@@ -29,8 +29,9 @@ static const char *const set_names[N_ADDRESS_SETS] = { "vips",           "addres
 
 // ---- Loading ----
 
-// Each program has only some of the maps. One without entries is not created.
-static void resize(struct filter_set *s, const char *name, uint32_t n)
+// Sets the size of a map, if the filters have it: each program has only some of the maps. A map without entries is not
+// created.
+static void resize_map(struct filter_set *s, const char *name, uint32_t n)
 {
 	struct bpf_map *map = bpf_object__find_map_by_name(s->object, name);
 	if (map == nullptr)
@@ -42,14 +43,14 @@ static void resize(struct filter_set *s, const char *name, uint32_t n)
 static void size_cache(struct filter_set *s, const struct shared_settings *settings)
 {
 	const bool has_cache = settings->n_cache_sets != 0;
-	resize(s, "cache_head", has_cache);
-	resize(s, "cache_board", has_cache);
-	resize(s, "cache_sets", settings->n_cache_sets);
-	resize(s, "cache_cells", has_cache ? cache_count_first_slots(settings->n_cache_sets) : 0);
-	resize(s, "cache_chunks", has_cache ? settings->n_cache_sets / CACHE_SETS_PER_CHUNK + 1 : 0);
-	resize(s, "cache_pins", has_cache ? settings->n_pin_sets : 0);
-	resize(s, "cache_budgets", has_cache);
-	resize(s, "cache_cpus", has_cache ? s->cache.n_cpus : 0);
+	resize_map(s, "cache_head", has_cache);
+	resize_map(s, "cache_board", has_cache);
+	resize_map(s, "cache_sets", settings->n_cache_sets);
+	resize_map(s, "cache_cells", has_cache ? cache_count_first_slots(settings->n_cache_sets) : 0);
+	resize_map(s, "cache_chunks", has_cache ? settings->n_cache_sets / CACHE_SETS_PER_CHUNK + 1 : 0);
+	resize_map(s, "cache_pins", has_cache ? settings->n_pin_sets : 0);
+	resize_map(s, "cache_budgets", has_cache);
+	resize_map(s, "cache_cpus", has_cache ? s->cache.n_cpus : 0);
 }
 
 static bool size_reply_tables(struct filter_set *s, struct shared_settings *settings, uint32_t max_flows,
@@ -60,22 +61,22 @@ static bool size_reply_tables(struct filter_set *s, struct shared_settings *sett
 	s->replies = (struct reply_tables){ s->object, .n_spare = n_spare };
 	if (!reply_tables_configure(&s->replies, settings, max_flows))
 		return false;
-	resize(s, "record_signs", record_count_signs(settings->n_large_blocks));
-	resize(s, "small_records", RECORD_SMALL_BLOCKS);
-	resize(s, "fragments", FRAGMENTED_DATAGRAMS + n_spare);
+	resize_map(s, "record_signs", record_count_signs(settings->n_large_blocks));
+	resize_map(s, "small_records", RECORD_SMALL_BLOCKS);
+	resize_map(s, "fragments", FRAGMENTED_DATAGRAMS + n_spare);
 	return true;
 }
 
-static int configure(struct filter_set *s, struct shared_settings *settings, uint32_t max_flows)
+static int configure_object(struct filter_set *s, struct shared_settings *settings, uint32_t max_flows)
 {
 	const int n_cpus = libbpf_num_possible_cpus();
 	const uint32_t n_spare = LRU_SPARE_PER_CPU * (n_cpus > 0 ? (uint32_t)n_cpus + 1 : 1);
 	s->cache.n_cpus = n_cpus > 0 ? (uint32_t)n_cpus : 0;
 	for (int i = 0; i < N_ADDRESS_SETS; i++)
-		resize(s, set_names[i], PREFIXES_MAX);
-	resize(s, "overlaps", FILTER_OVERLAPS_MAX);
-	resize(s, "own_calls", OWN_CALLS + n_spare);
-	resize(s, "receivers", FRAGMENTED_DATAGRAMS + n_spare);
+		resize_map(s, set_names[i], PREFIXES_MAX);
+	resize_map(s, "overlaps", FILTER_OVERLAPS_MAX);
+	resize_map(s, "own_calls", OWN_CALLS + n_spare);
+	resize_map(s, "receivers", FRAGMENTED_DATAGRAMS + n_spare);
 	struct bpf_program *xdp = bpf_object__find_program_by_name(s->object, "ananta_xdp");
 	if (xdp != nullptr) {
 		(void)bpf_program__set_autoload(xdp, settings->uses_xdp != 0);
@@ -98,7 +99,7 @@ static void *map_memory(const struct filter_set *s, const char *map, size_t n_by
 // A time namespace shifts the program's clocks, but not those of the filters.
 static void read_clock_offsets(uint64_t *monotonic_ns, uint64_t *boottime_ns)
 {
-	FILE *file = fopen("/proc/self/timens_offsets", "re");
+	SCOPED_PTR(fclose) FILE *file = fopen("/proc/self/timens_offsets", "re");
 	if (file == nullptr) // the kernel has no such namespaces
 		return;
 	long long s[2];
@@ -108,7 +109,6 @@ static void read_clock_offsets(uint64_t *monotonic_ns, uint64_t *boottime_ns)
 		*monotonic_ns = (uint64_t)s[0] * 1000000000 + ns[0];
 		*boottime_ns = (uint64_t)s[1] * 1000000000 + ns[1];
 	}
-	(void)fclose(file);
 }
 
 static bool map_reply_tables(struct filter_set *s)
@@ -151,13 +151,13 @@ static bool map_cache(struct filter_set *s, const struct shared_settings *settin
 	return map_mux_memory(s);
 }
 
-// Returns an errno.
+// Loads one build of the filters, and maps its memory. Returns an errno.
 static int load_object(struct filter_set *s, struct filter_build build, struct shared_settings settings,
                        uint32_t max_flows)
 {
 	LIBBPF_OPTS(bpf_object_open_opts, options, .object_name = "ananta");
 	*s = (struct filter_set){ .object = bpf_object__open_mem(build.bytes, build.n_bytes, &options) };
-	if (s->object != nullptr && configure(s, &settings, max_flows) == 0 && bpf_object__load(s->object) == 0 &&
+	if (s->object != nullptr && configure_object(s, &settings, max_flows) == 0 && bpf_object__load(s->object) == 0 &&
 	    map_reply_tables(s) && (settings.n_cache_sets == 0 || map_cache(s, &settings)))
 		return 0;
 	const int cause = errno != 0 ? errno : EINVAL;
@@ -166,8 +166,8 @@ static int load_object(struct filter_set *s, struct filter_build build, struct s
 }
 
 // Distributions add features to old kernels, so the verifier's answer chooses the build, and no version number does.
-static int load(struct filter_set *s, const struct filter_builds *builds, struct shared_settings settings,
-                uint32_t max_flows)
+static int load_either_build(struct filter_set *s, const struct filter_builds *builds, struct shared_settings settings,
+                             uint32_t max_flows)
 {
 	const libbpf_print_fn_t print = libbpf_set_print(nullptr); // the first refusal is no error
 	int cause = load_object(s, builds->usual, settings, max_flows);
@@ -185,16 +185,16 @@ static int load_most(struct filter_set *s, const struct filter_builds *builds, s
 {
 	int xdp_refusal = 0;
 	int cache_refusal = 0;
-	int cause = load(s, builds, settings, max_flows);
+	int cause = load_either_build(s, builds, settings, max_flows);
 	if (cause != 0 && settings.uses_xdp) {
 		xdp_refusal = cause;
 		settings.uses_xdp = false;
-		cause = load(s, builds, settings, max_flows);
+		cause = load_either_build(s, builds, settings, max_flows);
 	}
 	if (cause != 0 && settings.n_cache_sets != 0) {
 		cache_refusal = cause;
 		settings.n_cache_sets = 0;
-		cause = load(s, builds, settings, max_flows);
+		cause = load_either_build(s, builds, settings, max_flows);
 	}
 	s->xdp_refusal = xdp_refusal;
 	s->cache_refusal = cache_refusal;
@@ -232,7 +232,7 @@ int filter_set_init(struct filter_set *s, const struct filter_builds *builds, co
 	return 0;
 }
 
-static void unmap(void *memory, size_t n_bytes)
+static void unmap_memory(void *memory, size_t n_bytes)
 {
 	if (memory != nullptr)
 		munmap(memory, n_bytes);
@@ -241,13 +241,13 @@ static void unmap(void *memory, size_t n_bytes)
 void filter_set_fini(struct filter_set *s)
 {
 	const struct cache_memory *m = &s->cache;
-	unmap(m->head, sizeof *m->head);
-	unmap(m->control, sizeof *m->control);
-	unmap(m->sets, m->n_sets * sizeof *m->sets);
+	unmap_memory(m->head, sizeof *m->head);
+	unmap_memory(m->control, sizeof *m->control);
+	unmap_memory(m->sets, m->n_sets * sizeof *m->sets);
 	arena_chunks_unmap(m);
-	unmap(m->pins, m->n_pin_sets * sizeof *m->pins);
-	unmap(m->budgets, m->n_budget_bytes);
-	unmap(m->cpus, m->n_cpus * sizeof *m->cpus);
+	unmap_memory(m->pins, m->n_pin_sets * sizeof *m->pins);
+	unmap_memory(m->budgets, m->n_budget_bytes);
+	unmap_memory(m->cpus, m->n_cpus * sizeof *m->cpus);
 	s->cache = (struct cache_memory){};
 	reply_tables_fini(&s->replies);
 	bpf_object__close(s->object);
@@ -276,7 +276,7 @@ bool filter_set_note_filled(struct filter_set *s, enum shared_optional_map map)
 void filter_set_renew_hops(struct filter_set *s)
 {
 	s->summary.hop_generation++;
-	(void)write_summary(s); // they also expire
+	(void)write_summary(s); // cached next hops also expire by themselves
 }
 
 static bool note_set_change(struct filter_set *s, enum address_set_id set)
@@ -312,7 +312,7 @@ bool filter_set_put(struct filter_set *s, enum address_set_id set, const struct 
 	return note_set_change(s, set);
 }
 
-// It steps past a key before it deletes it, since a key that is gone would restart the walk.
+// The walk steps past a key before it deletes that key, since a key that is gone would restart the walk.
 bool filter_set_prune(struct filter_set *s, enum address_set_id set, filter_set_wanted_fn wanted, const void *user)
 {
 	const int fd = s->set_fds[set];
@@ -359,20 +359,18 @@ static uint32_t wants_none(const struct ip_addr *addr, const void *user)
 bool filter_set_clear_addresses_of(uint32_t program_id)
 {
 	struct filter_set other = {};
-	bool is_done = true;
-	for (enum address_set_id set = 0; is_done && set < N_ADDRESS_SETS; set++) {
-		other.set_fds[set] = inspect_open_map(program_id, set_names[set]);
-		if (other.set_fds[set] < 0) // each filter uses only some of the sets
+	for (enum address_set_id set = 0; set < N_ADDRESS_SETS; set++) {
+		SCOPED_FD const int fd = inspect_open_map(program_id, set_names[set]);
+		if (fd < 0) // each filter uses only some of the sets
 			continue;
-		is_done = filter_set_prune(&other, set, wants_none, nullptr);
-		close(other.set_fds[set]);
+		other.set_fds[set] = fd;
+		if (!filter_set_prune(&other, set, wants_none, nullptr))
+			return false;
 	}
-	const int head_fd = is_done ? inspect_open_map(program_id, "cache_head") : -1;
+	SCOPED_FD const int head_fd = inspect_open_map(program_id, "cache_head");
 	if (head_fd < 0)
-		return is_done;
-	is_done = bpf_map_update_elem(head_fd, &(uint32_t){ 0 }, &(struct cache_head){}, BPF_ANY) == 0;
-	close(head_fd);
-	return is_done;
+		return true;
+	return bpf_map_update_elem(head_fd, &(uint32_t){ 0 }, &(struct cache_head){}, BPF_ANY) == 0;
 }
 
 struct shared_impostors filter_set_read_impostors(const struct filter_set *s)

@@ -9,6 +9,7 @@
 #include "common/base/check.h"
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/netlink/netlink.h"
 
 enum { KNOWN_NEIGHBORS = 16384, READS_AT_ONCE = 256 };
@@ -21,7 +22,7 @@ struct hop_watch {
 	uint32_t neighbors[KNOWN_NEIGHBORS]; // the hash of both addresses, at a place that the IP address chooses
 };
 
-// Hashes of a neighbor's addresses. One that does not answer has no MAC address.
+// Hashes of a neighbor's addresses. A neighbor that does not answer has no MAC address.
 struct neighbor_digest {
 	uint64_t ip;
 	uint64_t mac;
@@ -97,12 +98,11 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 		uv_poll_start(poll, UV_READABLE, on_readable);
 }
 
-static int subscribe(struct hop_watch *w, struct error *err)
+static int subscribe_to_changes(struct hop_watch *w, struct error *err)
 {
 	static const int groups[] = { RTNLGRP_LINK,       RTNLGRP_NEIGH,     RTNLGRP_NEXTHOP,  RTNLGRP_IPV4_ROUTE,
 		                          RTNLGRP_IPV6_ROUTE, RTNLGRP_IPV4_RULE, RTNLGRP_IPV6_RULE };
-	if (netlink_open(&w->notices, err) != 0)
-		return err->code;
+	TRY(netlink_open(&w->notices, err));
 	for (size_t i = 0; i < countof(groups); i++)
 		if (setsockopt(netlink_fd(w->notices), SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, &groups[i], sizeof *groups) != 0)
 			return error_set(err, ERR_IO, "cannot watch routes and neighbors: %s", strerror(errno));
@@ -128,7 +128,7 @@ int hop_watch_create(uv_loop_t *loop, struct filter_set *filter_set, const char 
 	w->filter_set = filter_set;
 	w->uplink = if_nametoindex(uplink);
 	w->poll.data = w;
-	if (subscribe(w, err) != 0) {
+	if (subscribe_to_changes(w, err) != 0) {
 		release_watch((uv_handle_t *)&w->poll);
 		return err->code;
 	}

@@ -15,6 +15,7 @@
 #include "common/base/list_reader.h"
 #include "common/base/text.h"
 #include "common/bpf/lib/maps.h"
+#include "common/io/os/scoped.h"
 
 enum { MAPS_MAX = 64, FEATURE_WORDS = 8, SENT_PKTS_COLUMN = 9, RECEIVED_PKTS_COLUMN = 1 };
 
@@ -48,14 +49,12 @@ static bool read_info(int fd, void *info, uint32_t n_bytes)
 
 static void read_program(uint32_t id, struct bpf_prog_info *ret_info, uint32_t ret_maps[MAPS_MAX])
 {
-	const int fd = (int)syscall(SYS_bpf, BPF_PROG_GET_FD_BY_ID, &id, sizeof id);
+	SCOPED_FD const int fd = (int)syscall(SYS_bpf, BPF_PROG_GET_FD_BY_ID, &id, sizeof id);
 	memset(ret_info, 0, sizeof *ret_info);
 	memset(ret_maps, 0, MAPS_MAX * sizeof *ret_maps);
 	ret_info->nr_map_ids = MAPS_MAX;
 	ret_info->map_ids = (uintptr_t)ret_maps;
 	(void)read_info(fd, ret_info, sizeof *ret_info);
-	if (fd >= 0)
-		close(fd);
 }
 
 void inspect_program_name(uint32_t id, char ret_name[PROGRAM_NAME_BYTES])
@@ -83,12 +82,10 @@ int inspect_open_map(uint32_t program_id, const char *name)
 		return -1;
 	for (uint32_t i = 0; i < MAPS_MAX && maps[i] != 0; i++) {
 		struct bpf_map_info map;
-		const int fd = (int)syscall(SYS_bpf, BPF_MAP_GET_FD_BY_ID, &maps[i], sizeof *maps);
+		SCOPED_FD int fd = (int)syscall(SYS_bpf, BPF_MAP_GET_FD_BY_ID, &maps[i], sizeof *maps);
 		memset(&map, 0, sizeof map);
 		if (read_info(fd, &map, sizeof map) && strncmp(map.name, name, sizeof map.name - 1) == 0)
-			return fd;
-		if (fd >= 0)
-			close(fd);
+			return fd_take(&fd);
 	}
 	return -1;
 }
@@ -107,14 +104,12 @@ bool inspect_is_of_role(uint32_t program_id, enum shared_role role)
 {
 	struct bpf_map_info map;
 	uint32_t settings[256] = {};
-	const int fd = inspect_open_map(program_id, ".rodata.settings");
+	SCOPED_FD const int fd = inspect_open_map(program_id, ".rodata.settings");
 	memset(&map, 0, sizeof map);
-	const bool fits = read_info(fd, &map, sizeof map) && map.value_size <= sizeof settings;
-	const bool is_read = fits && read_element(fd, 0, settings);
+	if (!read_info(fd, &map, sizeof map) || map.value_size > sizeof settings)
+		return false;
 	static_assert(offsetof(struct shared_settings, role) == 0, "other releases read it there");
-	if (fd >= 0)
-		close(fd);
-	return is_read && settings[0] == role;
+	return read_element(fd, 0, settings) && settings[0] == role;
 }
 
 bool inspect_is_xdp_hook(uint32_t program_id, const char *mux_alias)
@@ -133,12 +128,13 @@ bool inspect_is_xdp_hook(uint32_t program_id, const char *mux_alias)
 
 // ---- The interface ----
 
-// This file needs no lock of the kernel, and always shows the caller's network namespace.
+// Reads an interface's counter from /proc. That file needs no lock of the kernel, and always shows the caller's network
+// namespace.
 static uint64_t read_link_column(const char *interface, int column)
 {
 	char line[512];
 	uint64_t value = 0;
-	FILE *file = fopen("/proc/thread-self/net/dev", "re");
+	SCOPED_PTR(fclose) FILE *file = fopen("/proc/thread-self/net/dev", "re");
 	if (file == nullptr)
 		return 0;
 	while (fgets(line, sizeof line, file) != nullptr) {
@@ -149,7 +145,6 @@ static uint64_t read_link_column(const char *interface, int column)
 		for (int i = 0; i <= column && strcmp(line + strspn(line, " "), interface) == 0; i++)
 			value = strtoull(at, &at, 10);
 	}
-	(void)fclose(file);
 	return value;
 }
 
@@ -166,13 +161,11 @@ struct activity inspect_activity(int map_fd, const char *interface, bool is_egre
 static bool query_ethtool(const char *interface, void *query)
 {
 	struct ifreq request = { .ifr_data = query };
-	const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
 	text_copy(request.ifr_name, sizeof request.ifr_name, interface);
-	const bool is_answered = ioctl(fd, SIOCETHTOOL, &request) == 0;
-	close(fd);
-	return is_answered;
+	return ioctl(fd, SIOCETHTOOL, &request) == 0;
 }
 
 bool inspect_has_lro(const char *interface)

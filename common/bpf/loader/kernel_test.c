@@ -6,23 +6,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/scope.h"
 #include "common/model/shared_names.h"
 #include "common/bpf/loader/link_setup.h"
 
+SCOPED_PTR_DEFINE(struct netlink *, netlink_close)
+
 static int attach_to_veth(const struct filter_set *s, struct error *err)
 {
-	struct netlink *nl;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
 	struct veth veth;
 	if (unshare(CLONE_NEWNET) != 0) { // hardened machines forbid it, and the program itself needs no namespace
 		printf("veth pairs and tc filters are not tested: unshare: %s\n", strerror(errno));
 		return 0;
 	}
-	if (netlink_open(&nl, err) != 0)
-		return err->code;
-	const int code = link_setup_make_veth(nl, SHARED_MACHINE_PORT, false, &veth, err);
-	netlink_close(nl);
-	if (code != 0)
-		return code;
+	TRY(netlink_open(&nl, err));
+	TRY(link_setup_make_veth(nl, SHARED_MACHINE_PORT, false, &veth, err));
 	const struct filter_place at = { .link_index = veth.port, .priority = SHARED_FIRST_PRIORITY };
 	return link_setup_put_filter(at, s->filters[FILTER_INGRESS].fd, err);
 }

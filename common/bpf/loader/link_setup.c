@@ -21,7 +21,8 @@
 static const char *const unreadable_offloads[] = { "tx-udp-segmentation", "tx-sctp-segmentation", "tx-gso-list",
 	                                               nullptr };
 
-// Also returns ERR_NOT_FOUND for an interface of this name that is not ours.
+// Finds our veth pair of this name. Returns ERR_NOT_FOUND if there is none, or if the interface of this name is not
+// ours.
 static int find_veth(struct netlink *nl, const char *name, char ret_peer_name[IFNAMSIZ], struct veth *ret_veth,
                      struct error *err)
 {
@@ -38,9 +39,10 @@ int link_setup_make_veth(struct netlink *nl, const char *name, bool has_routes, 
                          struct error *err)
 {
 	char peer[IFNAMSIZ] = "";
-	if (find_veth(nl, name, peer, ret_veth, nullptr) != 0 &&
-	    (netlink_add_veth(nl, name, peer, err) != 0 || find_veth(nl, name, peer, ret_veth, err) != 0))
-		return err->code;
+	if (find_veth(nl, name, peer, ret_veth, nullptr) != 0) {
+		TRY(netlink_add_veth(nl, name, peer, err));
+		TRY(find_veth(nl, name, peer, ret_veth, err));
+	}
 	netlink_write_sysctl("ipv6", name, "disable_ipv6", "1");
 	netlink_write_sysctl("ipv6", peer, "addr_gen_mode", "1"); // no link-local address
 	netlink_write_sysctl("ipv6", peer, "disable_ipv6", has_routes ? "0" : "1");
@@ -52,19 +54,19 @@ static int restore_end(struct netlink *nl, uint32_t index, uint32_t mtu, bool *i
 {
 	const uint32_t flags = IFF_UP | IFF_NOARP;
 	struct netlink_link link;
-	int code = netlink_get_link_at(nl, index, &link, err);
-	if (code != 0 || (link.mtu == mtu && (link.flags & flags) == flags))
-		return code;
+	TRY(netlink_get_link_at(nl, index, &link, err));
+	if (link.mtu == mtu && (link.flags & flags) == flags)
+		return 0;
 	*is_changed = true;
-	code = netlink_set_mtu(nl, index, mtu, err);
-	return code != 0 ? code : netlink_set_flags(nl, index, flags, flags, err);
+	TRY(netlink_set_mtu(nl, index, mtu, err));
+	return netlink_set_flags(nl, index, flags, flags, err);
 }
 
 int link_setup_restore_veth(struct netlink *nl, struct veth veth, uint32_t port_mtu, uint32_t peer_mtu,
                             bool *is_changed, struct error *err)
 {
-	const int code = restore_end(nl, veth.port, port_mtu, is_changed, err);
-	return code != 0 ? code : restore_end(nl, veth.peer, peer_mtu, is_changed, err);
+	TRY(restore_end(nl, veth.port, port_mtu, is_changed, err));
+	return restore_end(nl, veth.peer, peer_mtu, is_changed, err);
 }
 
 int link_setup_remove_veth(struct netlink *nl, const char *name, struct error *err)
@@ -74,7 +76,8 @@ int link_setup_remove_veth(struct netlink *nl, const char *name, struct error *e
 	return find_veth(nl, name, peer, &veth, nullptr) == 0 ? netlink_remove_link(nl, veth.port, err) : 0;
 }
 
-// Linux does the same when an interface joins a bridge or begins to forward. A bond passes the change on to its members.
+// Linux also turns LRO off when an interface joins a bridge or begins to forward. A bond passes the change on to its
+// members.
 int link_setup_disable_lro(struct netlink *nl, const char *interface, bool *is_changed, struct error *err)
 {
 	struct ethtool_value flags = { .cmd = ETHTOOL_GFLAGS };
@@ -102,7 +105,7 @@ static struct bpf_tc_hook hook_of(struct filter_place at)
 	return hook;
 }
 
-static uint32_t query(struct filter_place at, uint32_t handle)
+static uint32_t query_filter(struct filter_place at, uint32_t handle)
 {
 	const struct bpf_tc_hook hook = hook_of(at);
 	LIBBPF_OPTS(bpf_tc_opts, filter, .handle = handle, .priority = at.priority);
@@ -111,33 +114,34 @@ static uint32_t query(struct filter_place at, uint32_t handle)
 
 uint32_t link_setup_find_filter(struct filter_place at)
 {
-	return query(at, SHARED_HANDLE(at.is_egress));
+	return query_filter(at, SHARED_HANDLE(at.is_egress));
 }
 
-// That qdisc has one list, so our ingress filters show up under egress, too.
+// Detects the qdisc `ingress`. It has only one list of filters, so our ingress filters show up under egress, too.
 static bool has_ingress_qdisc(uint32_t link_index)
 {
 	for (enum shared_role role = 0; role < SHARED_ROLES; role++)
-		if (query((struct filter_place){ link_index, SHARED_PRIORITY(role, false), true }, SHARED_HANDLE(false)) != 0)
+		if (query_filter((struct filter_place){ link_index, SHARED_PRIORITY(role, false), true },
+		                 SHARED_HANDLE(false)) != 0)
 			return true;
 	return false;
 }
 
-static int detach(struct filter_place at)
+static int detach_filter(struct filter_place at)
 {
 	const struct bpf_tc_hook hook = hook_of(at);
 	LIBBPF_OPTS(bpf_tc_opts, filter, .handle = SHARED_HANDLE(at.is_egress), .priority = at.priority);
 	return bpf_tc_detach(&hook, &filter);
 }
 
-// An egress filter whose role has no ingress filter is a leftover, such as that of a build with other priorities. A second filter of an
-// agent would send the agent's own packets back to it.
+// Removes the other role's egress filter if that role has no ingress filter. Such a filter is a leftover, for example
+// from a build with other priorities. A second filter of an agent would send the agent's own packets back to it.
 static void remove_orphan_beside(struct filter_place at)
 {
 	const enum shared_role role =
 		at.priority == SHARED_PRIORITY(SHARED_MUX, true) ? SHARED_AGENT : SHARED_MUX; // the other role
 	if (link_setup_find_filter((struct filter_place){ at.link_index, SHARED_PRIORITY(role, false), false }) == 0)
-		(void)detach((struct filter_place){ at.link_index, SHARED_PRIORITY(role, true), true });
+		(void)detach_filter((struct filter_place){ at.link_index, SHARED_PRIORITY(role, true), true });
 }
 
 int link_setup_put_filter(struct filter_place at, int program_fd, struct error *err)
@@ -162,7 +166,7 @@ int link_setup_remove_filters(struct netlink *nl, uint32_t link_index, enum shar
 		const struct filter_place at = { link_index, SHARED_PRIORITY(role, is_egress), is_egress };
 		if (link_setup_find_filter(at) == 0)
 			continue;
-		if (detach(at) != 0)
+		if (detach_filter(at) != 0)
 			return error_set(err, ERR_IO, "cannot remove a tc filter: %s", strerror(errno));
 		netlink_remove_empty_clsact(nl, link_index);
 	}

@@ -7,6 +7,7 @@
 #include <net/if.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/netlink/kernel_repair.h"
 #include "common/io/os/log.h"
 #include "common/io/netlink/netlink_firewalld.h"
@@ -41,15 +42,14 @@ static struct netlink_route find_reply_route(const struct other_links *o, const 
 
 // ---- the routes ----
 
-// The caller frees the list with memory_free.
+// Reads the machine's relevant routes into o->facts. The caller frees *ret_routes with memory_free.
 static int read_routes(struct other_links *o, struct netlink_route **ret_routes, struct error *err)
 {
 	struct netlink_route *routes = nullptr;
 	uint32_t n_all = 0;
 	uint32_t n = 0;
-	if (!o->has_too_many_routes &&
-	    netlink_list_routes(o->nl, NETLINK_TABLE_ANY, NETLINK_PROTOCOL_ANY, &routes, &n_all, err) != 0)
-		return err->code;
+	if (!o->has_too_many_routes)
+		TRY(netlink_list_routes(o->nl, NETLINK_TABLE_ANY, NETLINK_PROTOCOL_ANY, &routes, &n_all, err));
 	for (uint32_t i = 0; i < n_all; i++)
 		if (route_choice_is_relevant(&routes[i], o->facts.uplink) &&
 		    node_config_address(o->node, !ip_addr_is_v4(&routes[i].dst.addr)) != nullptr)
@@ -159,7 +159,7 @@ static void add_pool_links(struct other_links *o, const struct route_facts *befo
 			continue;
 		if (!add_link(o, before, link, replaces, repaired))
 			l->fault = LINK_NO_FILTERS;
-		else if (!is_agent(o)) // a NIC that keeps it on still serves small requests
+		else if (!is_agent(o)) // a NIC that keeps LRO on still serves small requests
 			(void)!link_setup_disable_lro(o->nl, l->name, &(bool){ false }, nullptr);
 	}
 }
@@ -185,7 +185,8 @@ static bool add_links(struct other_links *o, const struct route_facts *before, b
 	return true;
 }
 
-// Most clients are behind a gateway, so the links that have one come first.
+// Puts the filters on the links that need them, and removes them from the others. Most clients are behind a gateway, so
+// the links with a gateway come first.
 static int update_links(struct other_links *o, bool replaces, uint32_t *repaired, struct error *err)
 {
 	struct route_facts *f = &o->facts;
@@ -202,10 +203,8 @@ static int update_links(struct other_links *o, bool replaces, uint32_t *repaired
 	for (const struct route_link *l = before.links; l < before.links + before.n_links; l++) {
 		if (!l->has_filters || other_links_has(o, l->index))
 			continue;
-		if (tcx_remove(l->index, role_of(o), err) != 0)
-			return err->code;
-		if (link_setup_remove_filters(o->nl, l->index, role_of(o), err) != 0)
-			return err->code;
+		TRY(tcx_remove(l->index, role_of(o), err));
+		TRY(link_setup_remove_filters(o->nl, l->index, role_of(o), err));
 	}
 	return pool_links_publish(o->pool_links, err);
 }
@@ -281,7 +280,7 @@ static int write_copy(struct other_links *o, const struct route_copy *copy, stru
 
 static int update_copy(struct other_links *o, struct error *err)
 {
-	struct route_copy *copy = memory_array(1, sizeof *copy);
+	SCOPED_MEMORY struct route_copy *copy = memory_array(1, sizeof *copy);
 	if (copy == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	o->facts.has_strict_rp_filter = kernel_has_strict_rp_filter(o->node->uplink_interface);
@@ -295,9 +294,7 @@ static int update_copy(struct other_links *o, struct error *err)
 		link_routes_update(&o->link_routes, o->pool_links, &o->facts, &o->link_routes_failure);
 	if (!copy->is_needed && o->link_routes.n == 0)
 		copy->n = 0;
-	const int code = write_copy(o, copy, err);
-	memory_free(copy);
-	return code;
+	return write_copy(o, copy, err);
 }
 
 int other_links_update(struct other_links *o, bool replaces, uint32_t *repaired, struct error *err)

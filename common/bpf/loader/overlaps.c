@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/netlink/netlink_listeners.h"
@@ -37,7 +38,8 @@ static const struct vip_config *find_overlap(const struct overlaps *o, const str
 	return overlap_exists(vip, store_is_on_segment(store, vip), own->link_index == o->uplink_index) ? vip : nullptr;
 }
 
-// Without the list, probes alone decide when a port is taken over.
+// Refreshes the list of the machine's listening sockets. Without that list, probes alone decide when a port is taken
+// over.
 static void read_listeners(struct overlaps *o, uint64_t now_ms)
 {
 	struct error err = {};
@@ -68,17 +70,17 @@ static bool put_ports(struct overlaps *o, const struct store *store, const struc
 		                                  .listeners = o->listeners,
 		                                  .own = o->own[!ip_addr_is_v4(&vip->vip)],
 		                                  .now = mono_from_us(now_ms * 1000) };
-	struct takeover *items = memory_array(vip->n_endpoints, sizeof *items);
-	for (uint32_t i = 0; items != nullptr && i < vip->n_endpoints; i++) {
+	SCOPED_MEMORY struct takeover *items = memory_array(vip->n_endpoints, sizeof *items);
+	if (items == nullptr)
+		return false;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		items[i] = find_takeover(ports, &vip->endpoints[i], may_be_new || ports->items != nullptr);
 		takeover_step(&items[i], &facts, &vip->endpoints[i]);
 	}
-	if (items == nullptr || !filter_set_put_overlap(o->filter_set, &vip->vip, vip, items)) {
-		memory_free(items);
+	if (!filter_set_put_overlap(o->filter_set, &vip->vip, vip, items))
 		return false;
-	}
 	memory_free(ports->items);
-	*ports = (struct overlap_ports){ vip->n_endpoints, items };
+	*ports = (struct overlap_ports){ vip->n_endpoints, TAKE(items) };
 	return true;
 }
 
@@ -164,8 +166,7 @@ static void remove_duplicates(struct overlaps *o)
 int overlaps_read_addresses(struct overlaps *o, struct netlink *nl, const struct store *store, struct error *err)
 {
 	struct netlink_addr *old = o->addrs;
-	if (netlink_list_machine_addrs(nl, &o->addrs, &o->n_addrs, err) != 0)
-		return err->code;
+	TRY(netlink_list_machine_addrs(nl, &o->addrs, &o->n_addrs, err));
 	memory_free(old);
 	if (o->n_addrs > 0)
 		qsort(o->addrs, o->n_addrs, sizeof *o->addrs, ip_addr_compare_items);
@@ -238,7 +239,7 @@ static void add_bound_services(const struct overlaps *o, const struct listeners 
 	}
 }
 
-// A media server has tens of thousands of sockets, so each is compared only with those of its port.
+// A media server has tens of thousands of sockets, so each socket is compared only with the others on its port.
 static void list_bound_services(const struct overlaps *o, struct announce_status *status)
 {
 	struct listeners all;

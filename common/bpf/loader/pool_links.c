@@ -8,7 +8,10 @@
 #include <netinet/in.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/conditions/conditions.h"
+
+SCOPED_PTR_DEFINE(struct ifaddrs *, freeifaddrs)
 
 static int map_fd(const struct pool_links *p, const char *name)
 {
@@ -144,7 +147,7 @@ bool pool_links_follow_vip(struct pool_links *p, const struct store *store, cons
 	return true;
 }
 
-// It steps past a key before it deletes it, since a key that is gone would restart the walk.
+// The walk steps past a key before it deletes that key, since a key that is gone would restart the walk.
 bool pool_links_prune(struct pool_links *p, const struct store *store)
 {
 	const int fd = map_fd(p, "placements");
@@ -237,7 +240,8 @@ static struct ip_addr addr_of_socket(const void *addr, bool is_ip4)
 	return ip6;
 }
 
-// `subnet` is all 0, and stays so unless the result is true.
+// Reads the subnet of an interface's address into *subnet, which must be zeroed. Returns false, and leaves *subnet
+// zeroed, if the address cannot serve a pool.
 static bool read_subnet(const struct ifaddrs *a, struct machine_subnet *subnet)
 {
 	if (a->ifa_addr == nullptr || a->ifa_netmask == nullptr || (a->ifa_flags & (IFF_NOARP | IFF_LOOPBACK)) != 0)
@@ -259,7 +263,7 @@ static bool read_subnet(const struct ifaddrs *a, struct machine_subnet *subnet)
 
 static int read_subnets(struct pool_links *p, struct error *err)
 {
-	struct ifaddrs *list;
+	SCOPED_PTR(freeifaddrs) struct ifaddrs *list = nullptr;
 	uint32_t n_max = 1;
 	uint32_t n = 0;
 	if (getifaddrs(&list) != 0)
@@ -267,11 +271,10 @@ static int read_subnets(struct pool_links *p, struct error *err)
 	for (const struct ifaddrs *a = list; a != nullptr; a = a->ifa_next)
 		n_max++;
 	struct machine_subnet *subnets = memory_array(n_max, sizeof *subnets);
-	for (const struct ifaddrs *a = list; subnets != nullptr && a != nullptr; a = a->ifa_next)
-		n += read_subnet(a, &subnets[n]);
-	freeifaddrs(list);
 	if (subnets == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (const struct ifaddrs *a = list; a != nullptr; a = a->ifa_next)
+		n += read_subnet(a, &subnets[n]);
 	p->needs_all |= n != p->n_subnets || (n > 0 && memcmp(subnets, p->subnets, n * sizeof *subnets) != 0);
 	memory_free(p->subnets);
 	p->subnets = subnets;
@@ -317,11 +320,10 @@ int pool_links_read(struct pool_links *p, const struct store *store, struct erro
 {
 	if (!p->is_active)
 		return 0;
-	if (read_subnets(p, err) != 0)
-		return err->code;
+	TRY(read_subnets(p, err));
 	free_unwanted(p); // this may make room for the excess
-	if ((p->needs_all || p->excess[0] != 0) && follow_all_vips(p, store, err) != 0)
-		return err->code;
+	if (p->needs_all || p->excess[0] != 0)
+		TRY(follow_all_vips(p, store, err));
 	free_unwanted(p);
 	for (uint32_t i = 1; i < SHARED_LINKS_MAX; i++)
 		if (p->items[i].name[0] != 0)
@@ -382,8 +384,9 @@ uint64_t pool_links_count_dropped(const struct pool_links *p)
 
 // ---- The trouble ----
 
-// A pool may list the names that a NIC has on different machines, so a missing one counts only if no other exists.
-// An agent replies for a VIP that stays at its holder only beside a mux that has the interface.
+// Returns the bits of the unusable links that deserve a trouble. A pool may list the names that a NIC has on different
+// machines, so a missing interface counts only if none of the others exists. For a VIP that stays at its holder, an
+// agent replies only beside a mux that has the interface.
 static uint32_t find_reported(const struct pool_links *p)
 {
 	const uint32_t present = find_present(p);

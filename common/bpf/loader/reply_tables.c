@@ -11,6 +11,7 @@
 
 #include "common/io/os/clock.h"
 #include "common/io/os/long_work.h"
+#include "common/io/os/scoped.h"
 
 enum {
 	PAGE_BYTES_MIN = 4096,
@@ -84,7 +85,7 @@ void reply_tables_fini(struct reply_tables *r)
 
 // ---- Tables that come when they are needed ----
 
-static int refusal(uint64_t n_flows, int cause, struct error *err)
+static int fail_table_refused(uint64_t n_flows, int cause, struct error *err)
 {
 	return error_set(err, ERR_IO, "the kernel refuses a table for %llu connections: %s", (unsigned long long)n_flows,
 	                 strerror(cause));
@@ -97,15 +98,14 @@ int reply_tables_expect_aliases(struct reply_tables *r, struct error *err)
 	const int holder_fd = map_fd(r, "aliases");
 	const uint32_t n_entries = 3 * REPLY_TABLES_ALIASED_FLOWS + r->n_spare; // one of each kind
 	long_work_begin();
-	const int fd = bpf_map_create(BPF_MAP_TYPE_LRU_HASH, "aliased", sizeof(struct shared_tuple),
-	                              sizeof(struct shared_alias), n_entries, nullptr);
+	SCOPED_FD int fd = bpf_map_create(BPF_MAP_TYPE_LRU_HASH, "aliased", sizeof(struct shared_tuple),
+	                                  sizeof(struct shared_alias), n_entries, nullptr);
 	const int code = fd < 0 ? fd : bpf_map_update_elem(holder_fd, &(uint32_t){ 0 }, &fd, BPF_ANY);
 	long_work_end();
-	if (code == 0)
-		r->aliases_fd = fd;
-	else if (fd >= 0)
-		close(fd);
-	return code == 0 ? 0 : refusal(REPLY_TABLES_ALIASED_FLOWS, -code, err);
+	if (code != 0)
+		return fail_table_refused(REPLY_TABLES_ALIASED_FLOWS, -code, err);
+	r->aliases_fd = fd_take(&fd);
+	return 0;
 }
 
 // The worker must see the large part before any filter writes to it. Returns an errno, and the next call continues at
@@ -141,12 +141,14 @@ int reply_tables_grow(struct reply_tables *r, uint32_t now, struct error *err)
 	long_work_end();
 	r->has_tried_to_grow = true;
 	r->has_grown = cause == 0;
-	return cause == 0 ? 0 : refusal((uint64_t)r->records.n_large * RECORD_SLOTS / SLOTS_PER_FLOW, cause, err);
+	if (cause == 0)
+		return 0;
+	return fail_table_refused((uint64_t)r->records.n_large * RECORD_SLOTS / SLOTS_PER_FLOW, cause, err);
 }
 
 // ---- The connections of an earlier process ----
 
-// The pod may send before the client does.
+// Restores the alias that says where a client's packets were delivered, since the pod may send before the client does.
 static void restore_delivery(const struct reply_tables *r, const struct shared_tuple *t)
 {
 	const struct shared_tuple client = { .remote = t->remote,

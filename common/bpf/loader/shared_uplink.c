@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/netlink/kernel_repair.h"
 #include "common/io/netlink/link_local.h"
@@ -28,6 +29,8 @@
 #include "common/bpf/loader/unread_reports.h"
 #include "common/bpf/loader/xdp.h"
 #include "common/model/value_text.h"
+
+SCOPED_PTR_DEFINE(struct if_nameindex *, if_freenameindex)
 
 // fd00:a9fe:101::2, next to the default source of health probes.
 static const struct ip_addr hairpin6 = { { 0xfd, 0, 0xa9, 0xfe, 1, 1, [15] = 2 } };
@@ -84,7 +87,7 @@ static void stop_process(struct shared_uplink *u, const char *why)
 	(void)raise(SIGTERM);
 }
 
-// ---- What the kernel must have ----
+// ---- The kernel's state ----
 
 // The program's uplink takes packets of any length, since a bridge may have reassembled them.
 static int restore_veths(struct shared_uplink *u, uint32_t *repaired, struct error *err)
@@ -97,7 +100,8 @@ static int restore_veths(struct shared_uplink *u, uint32_t *repaired, struct err
 	return code;
 }
 
-// A failure is only a trouble, since the other programs may pass our packets on.
+// Keeps our filter ahead of the tcx programs of other software. A failure is only a trouble, since those programs may
+// pass our packets on.
 static void keep_first(struct shared_uplink *u, struct filter_place at, uint32_t replaced_id, uint32_t *repaired)
 {
 	const enum filter_id filter = at.is_egress ? FILTER_EGRESS : FILTER_INGRESS;
@@ -112,12 +116,10 @@ static void keep_first(struct shared_uplink *u, struct filter_place at, uint32_t
 
 static int update_other_links(struct shared_uplink *u, uint32_t *repaired, struct error *err)
 {
-	int code = pool_links_read(&u->pool_links, u->store, err);
-	if (code == 0)
-		code = other_links_update(&u->other_links, u->has_taken_over, repaired, err);
-	if (code == 0)
-		u->pool_links.needs_update = false;
-	return code;
+	TRY(pool_links_read(&u->pool_links, u->store, err));
+	TRY(other_links_update(&u->other_links, u->has_taken_over, repaired, err));
+	u->pool_links.needs_update = false;
+	return 0;
 }
 
 // The filters of an earlier process stay until this one can serve their packets. On a dedicated uplink they go at once,
@@ -139,14 +141,14 @@ static int restore_filters(struct shared_uplink *u, uint32_t *repaired, struct e
 			keep_first(u, places[i], id, repaired);
 		if (id == u->filter_set.filters[i].id)
 			continue;
-		if (link_setup_put_filter(places[i], u->filter_set.filters[i].fd, err) != 0)
-			return err->code;
+		TRY(link_setup_put_filter(places[i], u->filter_set.filters[i].fd, err));
 		*repaired |= REPAIRED_FILTERS;
 	}
 	return u->node->uplink_is_shared ? update_other_links(u, repaired, err) : 0;
 }
 
-// Unconnected UDP sockets answer from the route's source. An IPv6 route silently loses it when the address goes, so the route is always rewritten.
+// Restores the routes to the hairpin addresses. Unconnected UDP sockets answer from the route's source address. An IPv6
+// route silently loses its source when that address is removed, so the route is always rewritten.
 static int restore_routes(struct shared_uplink *u, uint32_t *repaired, struct error *err)
 {
 	for (int is_ip6 = 0; u->machine.peer != 0 && is_ip6 < 2; is_ip6++) {
@@ -159,9 +161,8 @@ static int restore_routes(struct shared_uplink *u, uint32_t *repaired, struct er
 			                                 .table = NETLINK_TABLE_MAIN,
 			                                 .protocol = NETLINK_PROTOCOL_STATIC };
 		bool is_added = false;
-		if (netlink_ensure_route(u->nl, &route, &is_added, err) != 0 ||
-		    netlink_change_routes(u->nl, &route, 1, nullptr, 0, err) != 0)
-			return err->code;
+		TRY(netlink_ensure_route(u->nl, &route, &is_added, err));
+		TRY(netlink_change_routes(u->nl, &route, 1, nullptr, 0, err));
 		*repaired |= is_added ? REPAIRED_ROUTES : 0;
 	}
 	return 0;
@@ -171,25 +172,22 @@ static int restore_routes(struct shared_uplink *u, uint32_t *repaired, struct er
 static int set_network_routes(struct netlink *nl, const struct netlink_route *wanted, uint32_t n_wanted,
                               uint32_t *repaired, struct error *err)
 {
-	struct netlink_route *present;
+	SCOPED_MEMORY struct netlink_route *present = nullptr;
 	uint32_t n;
-	int code = netlink_list_routes(nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_NETWORKS, &present, &n, err);
-	if (code != 0)
-		return code;
-	for (const struct netlink_route *r = present; code == 0 && r < present + n; r++) {
+	TRY(netlink_list_routes(nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_NETWORKS, &present, &n, err));
+	for (const struct netlink_route *r = present; r < present + n; r++) {
 		bool is_wanted = false;
 		for (uint32_t i = 0; i < n_wanted; i++)
 			is_wanted |= ip_prefix_compare(&r->dst, &wanted[i].dst) == 0 && r->link_index == wanted[i].link_index;
 		if (!is_wanted)
-			code = netlink_change_routes(nl, nullptr, 0, r, 1, err);
+			TRY(netlink_change_routes(nl, nullptr, 0, r, 1, err));
 	}
-	memory_free(present);
-	for (uint32_t i = 0; code == 0 && i < n_wanted; i++) {
+	for (uint32_t i = 0; i < n_wanted; i++) {
 		bool is_added = false;
-		code = netlink_ensure_route(nl, &wanted[i], &is_added, err);
+		TRY(netlink_ensure_route(nl, &wanted[i], &is_added, err));
 		*repaired |= is_added ? REPAIRED_ROUTES : 0;
 	}
-	return code;
+	return 0;
 }
 
 // No router knows the members of a site that announces by ARP and ND. Their hosts answer for them on the segment.
@@ -219,25 +217,20 @@ static int note_other_filters(struct shared_uplink *u, struct error *err)
 	return reply_tables_expect_aliases(&u->filter_set.replies, err);
 }
 
-static int restore_dedicated(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+static int restore_kernel_state(struct shared_uplink *u, uint32_t *repaired, struct error *err)
 {
-	const int code = restore_veths(u, repaired, err);
-	return code != 0 ? code : restore_filters(u, repaired, err);
-}
-
-static int restore(struct shared_uplink *u, uint32_t *repaired, struct error *err)
-{
-	if (!u->node->uplink_is_shared)
-		return restore_dedicated(u, repaired, err);
-	int code =
-		u->role == ROLE_MUX ? overlaps_read_addresses(&u->overlaps, u->nl, u->store, err) : note_other_filters(u, err);
-	if (code == 0)
-		code = restore_veths(u, repaired, err);
-	if (code == 0)
-		code = restore_filters(u, repaired, err);
-	if (code == 0)
-		code = restore_routes(u, repaired, err);
-	return code != 0 ? code : restore_network_routes(u, repaired, err);
+	if (!u->node->uplink_is_shared) {
+		TRY(restore_veths(u, repaired, err));
+		return restore_filters(u, repaired, err);
+	}
+	if (u->role == ROLE_MUX)
+		TRY(overlaps_read_addresses(&u->overlaps, u->nl, u->store, err));
+	else
+		TRY(note_other_filters(u, err));
+	TRY(restore_veths(u, repaired, err));
+	TRY(restore_filters(u, repaired, err));
+	TRY(restore_routes(u, repaired, err));
+	return restore_network_routes(u, repaired, err);
 }
 
 static bool is_same_link(const struct shared_uplink *u)
@@ -294,7 +287,7 @@ int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
 	memcpy(interface, u->node->uplink_interface, sizeof interface);
 	if (u->node->uplink_is_shared && node_config_follow_address(&u->node->address.addr, interface))
 		stop_process(u, "the machine's address has moved to another interface");
-	if (u->role == ROLE_AGENT && if_nametoindex(interface) == 0) // it must be there when the interface returns
+	if (u->role == ROLE_AGENT && if_nametoindex(interface) == 0) // the agent must still run when the interface returns
 		return error_set(err, ERR_IO, "the interface %s is gone", interface);
 	if (!is_same_link(u)) {
 		guard_link(u, if_nametoindex(interface), interface);
@@ -302,7 +295,7 @@ int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
 		return 0;
 	}
 	u->tcx_failure.code = 0;
-	int code = restore(u, repaired, err);
+	int code = restore_kernel_state(u, repaired, err);
 	pool_links_notify(&u->pool_links);
 	if (code == 0 && u->tcx_failure.code != 0)
 		code = error_copy(err, &u->tcx_failure);
@@ -400,7 +393,9 @@ static uint32_t bits_in_list(const struct ip_addr *addr, const void *user)
 {
 	const struct prefix_list *list = user;
 	const struct ip_prefix *p = bsearch(addr, list->items, list->n, sizeof *p, ip_addr_compare_items);
-	return p == nullptr ? 0 : ip_addr_is_v4(addr) ? 96u + p->bits : p->bits;
+	if (p == nullptr)
+		return 0;
+	return ip_addr_is_v4(addr) ? 96u + p->bits : p->bits;
 }
 
 static void replace_set(struct shared_uplink *u, enum address_set_id set, const struct ip_prefix *sorted, uint32_t n)
@@ -484,27 +479,26 @@ void shared_uplink_take_over(struct shared_uplink *u)
 static int assign_addresses(struct netlink *nl, const struct assigned_address *list, uint32_t n, struct error *err)
 {
 	const uint32_t link_index = if_nametoindex(SHARED_MACHINE_PORT SHARED_PEER_SUFFIX);
-	struct netlink_addr *own = nullptr;
+	SCOPED_MEMORY struct netlink_addr *own = nullptr;
 	uint32_t n_own = 0;
-	int code = netlink_list_machine_addrs(nl, &own, &n_own, err);
-	for (const struct netlink_addr *a = own; code == 0 && a < own + n_own; a++) {
+	TRY(netlink_list_machine_addrs(nl, &own, &n_own, err));
+	for (const struct netlink_addr *a = own; a < own + n_own; a++) {
+		const struct ip_prefix prefix = { a->addr, ip_addr_is_v4(&a->addr) ? 32 : 128 };
 		bool stays = a->link_index != link_index;
 		for (uint32_t i = 0; !stays && i < n; i++)
 			stays = ip_addr_equal(&list[i].addr, &a->addr);
 		if (!stays)
-			code = netlink_change_addr(nl, link_index,
-			                           &(struct ip_prefix){ a->addr, ip_addr_is_v4(&a->addr) ? 32 : 128 }, false, err);
+			TRY(netlink_change_addr(nl, link_index, &prefix, false, err));
 	}
-	for (const struct assigned_address *w = list; code == 0 && w < list + n; w++) {
+	for (const struct assigned_address *w = list; w < list + n; w++) {
+		const struct ip_prefix prefix = { w->addr, ip_addr_is_v4(&w->addr) ? 32 : 128 };
 		bool is_missing = w->is_needed;
 		for (uint32_t i = 0; is_missing && i < n_own; i++)
 			is_missing = own[i].link_index != link_index || !ip_addr_equal(&own[i].addr, &w->addr);
 		if (is_missing)
-			code = netlink_change_addr(nl, link_index,
-			                           &(struct ip_prefix){ w->addr, ip_addr_is_v4(&w->addr) ? 32 : 128 }, true, err);
+			TRY(netlink_change_addr(nl, link_index, &prefix, true, err));
 	}
-	memory_free(own);
-	return code;
+	return 0;
 }
 
 int shared_uplink_assign(struct shared_uplink *u, const struct assigned_address *list, uint32_t n, struct error *err)
@@ -531,7 +525,8 @@ bool shared_uplink_claim_role(enum node_role role)
 	return false;
 }
 
-// Only the first configuration shows whether an earlier process has its filters there for a pool.
+// Returns true if an earlier process may have put its filters on this link for a pool. Only the first configuration
+// shows whether it did.
 static bool may_be_pool_link(const struct shared_uplink *u, uint32_t link_index)
 {
 	const struct filter_place at = { link_index, SHARED_PRIORITY(shared_role_of(u->role), false), false };
@@ -551,33 +546,29 @@ static bool needs_filters(const struct shared_uplink *u, uint32_t link_index)
 static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *spared,
                           struct error *err)
 {
-	struct if_nameindex *links = if_nameindex();
-	int code = 0;
+	SCOPED_PTR(if_freenameindex) struct if_nameindex *links = if_nameindex();
 	if (links == nullptr)
 		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
-	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++) {
+	for (const struct if_nameindex *l = links; l->if_index != 0; l++) {
 		if (role == ROLE_MUX && (spared == nullptr || l->if_index != spared->link.index))
-			code = xdp_remove(nl, l->if_index, err);
+			TRY(xdp_remove(nl, l->if_index, err));
 		if (spared != nullptr && needs_filters(spared, l->if_index))
 			continue;
-		if (code == 0)
-			code = tcx_remove(l->if_index, shared_role_of(role), err);
-		if (code == 0)
-			code = link_setup_remove_filters(nl, l->if_index, shared_role_of(role), err);
+		TRY(tcx_remove(l->if_index, shared_role_of(role), err));
+		TRY(link_setup_remove_filters(nl, l->if_index, shared_role_of(role), err));
 	}
-	if_freenameindex(links);
-	return code;
+	return 0;
 }
 
 int shared_uplink_remove(struct netlink *nl, enum node_role role, struct error *err)
 {
 	const bool is_last = if_nametoindex(port_of(role == ROLE_MUX ? ROLE_AGENT : ROLE_MUX)) == 0;
-	int code = remove_filters(nl, role, nullptr, err);
-	if (code == 0 && is_last)
-		code = set_network_routes(nl, nullptr, 0, nullptr, err);
-	if (code == 0 && role == ROLE_AGENT)
-		code = link_setup_remove_veth(nl, SHARED_MACHINE_PORT, err);
-	return code != 0 ? code : link_setup_remove_veth(nl, port_of(role), err);
+	TRY(remove_filters(nl, role, nullptr, err));
+	if (is_last)
+		TRY(set_network_routes(nl, nullptr, 0, nullptr, err));
+	if (role == ROLE_AGENT)
+		TRY(link_setup_remove_veth(nl, SHARED_MACHINE_PORT, err));
+	return link_setup_remove_veth(nl, port_of(role), err);
 }
 
 static int clear_sets(uint32_t link_index, struct error *err)
@@ -602,21 +593,18 @@ int shared_uplink_release(struct netlink *nl, enum node_role role, struct error 
 		return shared_uplink_remove(nl, role, err);
 	if (geteuid() != 0)
 		return error_set(err, ERR_IO, "only root can change the filters of another process");
-	struct if_nameindex *links = if_nameindex();
-	int code = 0;
+	SCOPED_PTR(if_freenameindex) struct if_nameindex *links = if_nameindex();
 	if (links == nullptr)
 		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
-	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++)
-		code = clear_sets(l->if_index, err);
-	if_freenameindex(links);
-	return code != 0 ? code : assign_addresses(nl, nullptr, 0, err); // no filter hides them from ARP any more
+	for (const struct if_nameindex *l = links; l->if_index != 0; l++)
+		TRY(clear_sets(l->if_index, err));
+	return assign_addresses(nl, nullptr, 0, err); // no filter hides them from ARP any more
 }
 
 static int read_link(struct shared_uplink *u, struct error *err)
 {
 	char master[IF_NAMESIZE] = "";
-	if (netlink_get_link(u->nl, u->node->uplink_interface, &u->link, err) != 0)
-		return err->code;
+	TRY(netlink_get_link(u->nl, u->node->uplink_interface, &u->link, err));
 	if (!u->link.is_ethernet)
 		return error_set(err, ERR_INVALID, "it is not an Ethernet interface");
 	if (u->link.master_index != 0 && if_indextoname(u->link.master_index, master) != nullptr)
@@ -628,7 +616,7 @@ static int read_link(struct shared_uplink *u, struct error *err)
 	return 0;
 }
 
-static int load(struct shared_uplink *u, uint32_t max_flows, struct error *err)
+static int load_filters(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 {
 	struct shared_settings settings = { .role = shared_role_of(u->role),
 		                                .uplink = u->link.index,
@@ -662,13 +650,14 @@ static int load(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 	u->other_links.facts.uplink = u->link.index;
 	u->overlaps.filter_set = &u->filter_set;
 	u->overlaps.uplink_index = u->link.index;
-	const int code = filter_set_init(&u->filter_set, u->builds, &settings, max_flows, err);
-	if (code == 0 && u->filter_set.is_compat)
+	TRY(filter_set_init(&u->filter_set, u->builds, &settings, max_flows, err));
+	if (u->filter_set.is_compat)
 		log_info("filters-for-older-kernel", "text=\"this kernel runs the filters in their build for Linux 5.10\"");
-	return code;
+	return 0;
 }
 
-// A card drops solicitations for addresses that its kernel does not have. The membership ends with the socket, which receives nothing.
+// Makes the NIC receive all multicast, since it would drop solicitations for addresses that the kernel does not have.
+// The membership ends with the socket, which receives nothing.
 static int receive_multicast(struct shared_uplink *u, struct error *err)
 {
 	const struct packet_mreq all = { .mr_ifindex = (int)u->link.index, .mr_type = PACKET_MR_ALLMULTI };
@@ -678,13 +667,13 @@ static int receive_multicast(struct shared_uplink *u, struct error *err)
 	return 0;
 }
 
-// Managers refuse a node's gateways as VIPs, and the walls keep VMs away from them.
+// Takes the node's gateways from the uplink's default routes. Managers refuse a node's gateways as VIPs, and the
+// firewall keeps VMs away from them.
 static int learn_gateways(const struct shared_uplink *u, struct node_config *node, struct error *err)
 {
-	struct netlink_route *routes;
+	SCOPED_MEMORY struct netlink_route *routes = nullptr;
 	uint32_t n;
-	if (netlink_list_routes(u->nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_ANY, &routes, &n, err) != 0)
-		return err->code;
+	TRY(netlink_list_routes(u->nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_ANY, &routes, &n, err));
 	for (uint32_t i = 0; i < n; i++) {
 		if (routes[i].dst.bits != 0 || !routes[i].has_gateway || routes[i].link_index != u->link.index)
 			continue;
@@ -695,7 +684,6 @@ static int learn_gateways(const struct shared_uplink *u, struct node_config *nod
 		}
 		node->gateways[node->n_gateways++] = routes[i].gateway;
 	}
-	memory_free(routes);
 	return 0;
 }
 
@@ -721,46 +709,39 @@ static int set_up_xdp(struct shared_uplink *u, struct error *err)
 static int take_nic(struct shared_uplink *u, struct error *err)
 {
 	struct netlink_link link;
-	int code = netlink_get_link(u->nl, u->node->uplink_interface, &link, err);
-	if (code != 0)
-		return code;
+	TRY(netlink_get_link(u->nl, u->node->uplink_interface, &link, err));
 	netlink_write_sysctl("ipv6", link.name, "disable_ipv6", "1");
 	if (netlink_has_filter(u->nl, link.index, false))
-		code = netlink_drop_received(u->nl, link.index, false, err);
-	if (code == 0 && netlink_has_filter(u->nl, link.index, true))
-		code = netlink_put_egress_program(u->nl, link.index, -1, err);
-	if (code == 0 && link.mtu < u->node->mtu)
-		code = netlink_set_mtu(u->nl, link.index, u->node->mtu, err);
-	if (code == 0)
-		code = netlink_set_all_multicast(u->nl, link.index, err);
-	return code != 0 ? code : netlink_set_up(u->nl, link.index, true, err);
+		TRY(netlink_drop_received(u->nl, link.index, false, err));
+	if (netlink_has_filter(u->nl, link.index, true))
+		TRY(netlink_put_egress_program(u->nl, link.index, -1, err));
+	if (link.mtu < u->node->mtu)
+		TRY(netlink_set_mtu(u->nl, link.index, u->node->mtu, err));
+	TRY(netlink_set_all_multicast(u->nl, link.index, err));
+	return netlink_set_up(u->nl, link.index, true, err);
 }
 
-static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err)
+static int set_up_uplink(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 {
-	int code = u->node->uplink_is_shared ? 0 : take_nic(u, err);
-	if (code == 0)
-		code = read_link(u, err);
-	if (code == 0)
-		code = link_setup_make_veth(u->nl, port_of(u->role), false, &u->port, err);
-	if (code == 0 && u->role == ROLE_AGENT)
-		code = link_setup_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err);
-	if (code == 0 && u->node->uplink_xdp) {
+	if (!u->node->uplink_is_shared)
+		TRY(take_nic(u, err));
+	TRY(read_link(u, err));
+	TRY(link_setup_make_veth(u->nl, port_of(u->role), false, &u->port, err));
+	if (u->role == ROLE_AGENT)
+		TRY(link_setup_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err));
+	if (u->node->uplink_xdp) {
 		u->xdp = xdp_create(u->nl, &u->filter_set, &u->link, !u->node->uplink_is_shared);
-		code = u->xdp != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+		if (u->xdp == nullptr)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
-	if (code == 0)
-		code = load(u, max_flows, err);
-	if (code == 0)
-		code = restore(u, &(uint32_t){ 0 }, err);
-	if (code == 0) // an earlier process may have shared another interface
-		code = remove_filters(u->nl, u->role, u, err);
-	if (code == 0) // the first repair reports a failure
-		(void)!link_setup_disable_lro(u->nl, u->link.name, &(bool){ false }, nullptr);
-	if (code == 0 && u->role == ROLE_MUX)
-		code = set_up_xdp(u, err);
+	TRY(load_filters(u, max_flows, err));
+	TRY(restore_kernel_state(u, &(uint32_t){ 0 }, err));
+	TRY(remove_filters(u->nl, u->role, u, err)); // an earlier process may have shared another interface
+	(void)!link_setup_disable_lro(u->nl, u->link.name, &(bool){ false }, nullptr); // the first repair reports a failure
+	if (u->role == ROLE_MUX)
+		TRY(set_up_xdp(u, err));
 	u->hooks = (struct hook_watch){ u->link.name, u->link.index, .activity_fd = u->filter_set.activity_fd };
-	return code != 0 ? code : receive_multicast(u, err);
+	return receive_multicast(u, err);
 }
 
 int shared_uplink_create(struct node_config *node, enum node_role role, const struct filter_builds *builds,
@@ -779,7 +760,7 @@ int shared_uplink_create(struct node_config *node, enum node_role role, const st
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = netlink_open(&u->nl, err);
 	if (code == 0)
-		code = has_filters ? set_up(u, max_flows, err) : shared_uplink_remove(u->nl, role, err);
+		code = has_filters ? set_up_uplink(u, max_flows, err) : shared_uplink_remove(u->nl, role, err);
 	if (code == 0 && node->n_gateways == 0)
 		code = learn_gateways(u, node, err);
 	if (code != 0 || !has_filters) {

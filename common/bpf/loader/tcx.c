@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/io/os/scoped.h"
 #include "common/model/shared_names.h"
 #include "common/bpf/loader/inspect.h"
 
@@ -12,7 +13,7 @@ enum { BEFORE = 1 << 3, AFTER = 1 << 4, BY_ID = 1 << 5 }; // BPF_F_ of Linux 6.6
 enum { RACES_MAX = 4 * TCX_PROGRAMS_MAX };
 
 // Attaches or detaches directly after a program, or at the front if `after_id` is 0. Returns an errno.
-static int change(int command, struct filter_place at, int program_fd, uint32_t after_id, uint64_t revision)
+static int change_attachment(int command, struct filter_place at, int program_fd, uint32_t after_id, uint64_t revision)
 {
 	const struct {
 		uint32_t link_index, program_fd, attach_type, flags, replaced_fd, relative_id;
@@ -41,9 +42,9 @@ static uint32_t find_position(const struct tcx_list *list, uint32_t id)
 	return i;
 }
 
-// Only CAP_SYS_ADMIN could open another process's program, so this names it by its place. The revision makes sure
-// that nothing else has taken that place.
-static int detach(struct filter_place at, uint32_t id)
+// Detaches a program, and returns an errno. Only CAP_SYS_ADMIN could open another process's program, so the request
+// names the program by its place in the list. The revision makes sure that nothing else has taken that place.
+static int detach_program(struct filter_place at, uint32_t id)
 {
 	struct tcx_list list;
 	int cause = ESTALE;
@@ -52,7 +53,7 @@ static int detach(struct filter_place at, uint32_t id)
 		const uint32_t i = find_position(&list, id);
 		if (i == list.n)
 			return 0;
-		cause = change(BPF_PROG_DETACH, at, 0, i > 0 ? list.ids[i - 1] : 0, list.revision);
+		cause = change_attachment(BPF_PROG_DETACH, at, 0, i > 0 ? list.ids[i - 1] : 0, list.revision);
 	}
 	return cause;
 }
@@ -80,20 +81,19 @@ static bool needs_place(const struct tcx_list *list, const struct tcx_program *p
 	return false;
 }
 
-// No program can be in the list twice, so the proxy stands in for one that moves.
+// Attaches the program at the front, or behind a sibling that must run earlier. No program can be in the list twice, so
+// the proxy stands in while the program moves. Returns an errno.
 static int take_place(struct filter_place at, const struct tcx_program *program, const struct tcx_list *list,
                       struct sibling sibling)
 {
 	const bool is_attached = find_position(list, program->id) < list->n;
 	const uint32_t after_id = sibling.runs_earlier && list->ids[0] == sibling.id ? sibling.id : 0;
-	const int proxy = is_attached ? attach_briefly(at, program->proxy_fd) : -1;
-	int cause = is_attached ? detach(at, program->id) : 0;
+	SCOPED_FD const int proxy = is_attached ? attach_briefly(at, program->proxy_fd) : -1;
+	int cause = is_attached ? detach_program(at, program->id) : 0;
 	if (cause == 0)
-		cause = change(BPF_PROG_ATTACH, at, program->fd, after_id, 0);
+		cause = change_attachment(BPF_PROG_ATTACH, at, program->fd, after_id, 0);
 	if (cause == ENOENT) // the sibling has left
-		cause = change(BPF_PROG_ATTACH, at, program->fd, 0, 0);
-	if (proxy >= 0)
-		close(proxy);
+		cause = change_attachment(BPF_PROG_ATTACH, at, program->fd, 0, 0);
 	return cause;
 }
 
@@ -107,7 +107,7 @@ int tcx_keep_first(struct filter_place at, const struct tcx_program *program, bo
 	const bool takes_place = needs_place(&list, program, sibling);
 	int cause = takes_place ? take_place(at, program, &list, sibling) : 0;
 	if (cause == 0 && program->replaced_id != 0 && program->replaced_id != program->id)
-		cause = detach(at, program->replaced_id);
+		cause = detach_program(at, program->replaced_id);
 	if (cause != 0)
 		return error_set(err, ERR_IO, "cannot run before the tcx programs of other software: %s", strerror(cause));
 	*is_changed |= takes_place;
@@ -123,7 +123,7 @@ int tcx_remove(uint32_t link_index, enum shared_role role, struct error *err)
 		for (uint32_t i = 0; i < list.n; i++) {
 			if (list.ids[i] != link_setup_find_filter(at) && !inspect_is_of_role(list.ids[i], role))
 				continue;
-			const int cause = detach(at, list.ids[i]);
+			const int cause = detach_program(at, list.ids[i]);
 			if (cause != 0)
 				return error_set(err, ERR_IO, "cannot detach a tcx program: %s", strerror(cause));
 		}

@@ -7,12 +7,15 @@
 #include <stdcountof.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <unistd.h>
+
+#include "common/io/os/scoped.h"
 
 enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends
 
-// A frame to the machine's own MAC address never reaches the wire, whichever version the filter has.
-static bool ask(int fd, const uint8_t mac[6], uint16_t format, uint64_t index, struct cache_report *ret_report)
+// Requests one report from the filter. The request is addressed to the machine's own MAC address, so it never reaches
+// the wire, whichever version the filter has.
+static bool request_report(int fd, const uint8_t mac[6], uint16_t format, uint64_t index,
+                           struct cache_report *ret_report)
 {
 	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = format, .index = index };
 	memcpy(q.macs, mac, 6);
@@ -23,7 +26,7 @@ static bool ask(int fd, const uint8_t mac[6], uint16_t format, uint64_t index, s
 	return true;
 }
 
-// The port drops all that it receives, before any socket sees it but those for all protocols.
+// Binds the socket for all protocols, because the port drops every received frame before other sockets see it.
 static bool listen_for_answers(int fd, uint32_t port_index)
 {
 	struct sock_filter only_answers[] = {
@@ -43,19 +46,16 @@ static bool listen_for_answers(int fd, uint32_t port_index)
 
 uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6], uint16_t format)
 {
-	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+	SCOPED_FD const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
 	struct cache_report report;
 	uint32_t n = 0;
-	if (fd < 0)
+	if (fd < 0 || !listen_for_answers(fd, port_index))
 		return 0;
-	if (listen_for_answers(fd, port_index)) {
-		for (; ask(fd, mac, format, n, &report); n++) {
-			if (format == CACHE_RECORD_FORMAT)
-				reply_tables_restore_record(&s->replies, &report);
-			else
-				reply_tables_restore_report(&s->replies, &report);
-		}
+	for (; request_report(fd, mac, format, n, &report); n++) {
+		if (format == CACHE_RECORD_FORMAT)
+			reply_tables_restore_record(&s->replies, &report);
+		else
+			reply_tables_restore_report(&s->replies, &report);
 	}
-	close(fd);
 	return n;
 }

@@ -12,6 +12,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/netlink/bond.h"
 #include "common/io/netlink/kernel_repair.h"
@@ -30,7 +31,7 @@ struct hook {
 	int fd;
 	int array_fd;
 	uint32_t id;
-	uint32_t flags; // it calls only a program with the same ones
+	uint32_t flags; // the hook can call only a program with the same flags
 };
 
 struct link_facts {
@@ -95,10 +96,9 @@ static bool load_hook(struct hook *h, uint32_t flags)
 static bool can_call(const struct hook *h, uint32_t flags)
 {
 	const uint32_t key = 0;
-	struct hook idle = { .fd = -1, .array_fd = -1 };
+	SCOPED(close_hook) struct hook idle = { .fd = -1, .array_fd = -1 };
 	const bool is_accepted = load_hook(&idle, flags) && bpf_map_update_elem(h->array_fd, &key, &idle.fd, BPF_ANY) == 0;
 	(void)bpf_map_delete_elem(h->array_fd, &key);
-	close_hook(&idle);
 	return is_accepted;
 }
 
@@ -204,11 +204,10 @@ static int check_link(const struct xdp *x, struct link_facts facts, struct error
 		return error_set(err, ERR_CONFLICT, "%s has another XDP program, with the id %u", name, id);
 	if (facts.loses_frames)
 		return error_set(err, ERR_INVALID, "%s is a veth, which needs GRO at its peer and Linux 6.3", name);
-	int code = 0;
-	for (size_t i = 0; code == 0 && i < countof(tag_kinds); i++)
+	for (size_t i = 0; i < countof(tag_kinds); i++)
 		if (netlink_has_vlans(x->nl, x->link.index, tag_kinds[i].ether_type))
-			code = check_vlan_tags(name, &tag_kinds[i], err);
-	return code;
+			TRY(check_vlan_tags(name, &tag_kinds[i], err));
+	return 0;
 }
 
 static int attach_hook(struct xdp *x, uint32_t replaced_id, struct error *err)
@@ -285,12 +284,11 @@ uint64_t xdp_count_packets(const struct xdp *x)
 	if (n_cpus <= 0)
 		return 0;
 	const int fd = bpf_object__find_map_fd_by_name(x->filter_set->object, "xdp_packets");
-	uint64_t *counts = memory_array((size_t)n_cpus, sizeof *counts);
+	SCOPED_MEMORY uint64_t *counts = memory_array((size_t)n_cpus, sizeof *counts);
 	uint64_t sum = 0;
 	if (counts != nullptr && bpf_map_lookup_elem(fd, &(uint32_t){ 0 }, counts) == 0)
 		for (int i = 0; i < n_cpus; i++)
 			sum += counts[i];
-	memory_free(counts);
 	return sum;
 }
 
