@@ -5,7 +5,8 @@
 #include "common/dpdk/eal.h"
 #include "common/packet/ip4_cut.h"
 
-// The last part of the frame in a buffer of its own. NULL: there is none.
+// Cuts the last fragment off the frame, into a buffer of its own. Returns NULL if no buffer is left, or if the packet
+// cannot be cut.
 static struct rte_mbuf *cut_last(struct rte_mbuf *frame, uint32_t most_bytes, struct rte_mempool *pool)
 {
 	struct ip4_cut cut;
@@ -31,7 +32,7 @@ uint16_t ip_parts_cut(struct rte_mbuf *frame, uint16_t most_bytes, struct rte_me
 {
 	const uint32_t room = dpdk_pool_data_bytes(pool) - ETH_BYTES;
 	const uint32_t most = most_bytes < room ? most_bytes : room;
-	uint16_t first = IP_PARTS_MAX; // the last one is there first
+	uint16_t first = IP_PARTS_MAX; // the array fills from its end, since the last part is cut first
 	while (frame->data_len > ETH_BYTES + most) {
 		struct rte_mbuf *part = first > 1 ? cut_last(frame, most, pool) : nullptr;
 		if (part == nullptr) {

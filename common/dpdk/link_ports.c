@@ -26,7 +26,7 @@ struct frame_queue {
 
 struct link_worker {
 	alignas(64) struct frame_port port; // both links, where they take large frames
-	struct frame_port *frames[PAIR_LINKS]; // its queue of each
+	struct frame_port *frames[PAIR_LINKS]; // this worker's queue of each link
 	struct link_ports *all;
 	uint16_t queue;
 	uint32_t first_link; // alternates, so that a busy link does not starve the other
@@ -78,7 +78,7 @@ static void queue_clear(struct frame_queue *q)
 	q->n = 0;
 }
 
-// Leaves in `q` what the link does not take.
+// Sends the queued frames on a link. The frames that the link does not take stay in `q`.
 static void send_link(struct link_ports *p, uint32_t link, uint16_t queue, struct frame_queue *q)
 {
 	struct frame_port *port = p->workers[queue].frames[link];
@@ -132,7 +132,8 @@ static enum link_target record_bgp(struct bgp_book *book, const struct link_fram
 	return target;
 }
 
-static void deliver(struct link_ports *p, struct rte_mbuf *m, const struct link_frame *f, enum link_target target)
+static void deliver_own_frame(struct link_ports *p, struct rte_mbuf *m, const struct link_frame *f,
+                              enum link_target target)
 {
 	m->pkt_len = m->pkt_len - m->data_len + f->len;
 	m->data_len = (uint16_t)f->len;
@@ -150,7 +151,7 @@ static void deliver(struct link_ports *p, struct rte_mbuf *m, const struct link_
 	}
 }
 
-static void step(struct link_ports *p, struct mono_time now)
+static void step_pair(struct link_ports *p, struct mono_time now)
 {
 	uint8_t request[NEIGHBOR_FRAME_BYTES];
 	struct link_frame f = { .data = request };
@@ -163,20 +164,20 @@ static void step(struct link_ports *p, struct mono_time now)
 		if (m == nullptr)
 			continue;
 		memcpy(rte_pktmbuf_mtod(m, void *), request, f.len);
-		deliver(p, m, &f, LINK_TO_WIRE);
+		deliver_own_frame(p, m, &f, LINK_TO_WIRE);
 	}
 }
 
-static void tend(struct link_ports *p)
+static void poll_own_frames(struct link_ports *p)
 {
 	const struct mono_time now = read_clock(p);
 	struct rte_mbuf *m;
 	for (uint32_t i = 0; i < RING_FRAMES && rte_ring_sc_dequeue(p->to_first, (void **)&m) == 0; i++) {
 		struct link_frame f = frame_of(m, m->port);
-		deliver(p, m, &f, link_pair_on_received(&p->pair, &f, now));
+		deliver_own_frame(p, m, &f, link_pair_on_received(&p->pair, &f, now));
 	}
 	if (mono_elapsed_us(p->stepped, now) >= STEP_US)
-		step(p, now);
+		step_pair(p, now);
 	send_own(p);
 }
 
@@ -222,14 +223,15 @@ uint16_t link_ports_receive(struct link_ports *p, uint16_t queue, struct rte_mbu
 	for (uint32_t i = 0; i < p->config.n_links && n_taken < n; i++)
 		n_taken += receive_link(p, first ^ i, queue, frames + n_taken, (uint16_t)(n - n_taken));
 	if (queue == 0)
-		tend(p);
+		poll_own_frames(p);
 	return n_taken;
 }
 
 // ---- Sending ----
 
-// Leaves in `q` what was not sent, and returns a bit for each link that had no room.
-static uint32_t spread(struct link_ports *p, uint16_t queue, struct frame_queue *q, uint32_t refusing)
+// Distributes the queued frames over the links. Unsent frames stay in `q`. Returns a bit for each link that had no
+// room.
+static uint32_t spread_over_links(struct link_ports *p, uint16_t queue, struct frame_queue *q, uint32_t refusing)
 {
 	const struct link_ways ways = link_pair_ways(&p->pair);
 	const uint16_t n = q->n;
@@ -266,13 +268,13 @@ uint16_t link_ports_send(struct link_ports *p, uint16_t queue, struct rte_mbuf *
 			if (target == LINK_TO_EITHER)
 				queue_put(&q, m);
 			else
-				deliver(p, m, &f, target);
+				deliver_own_frame(p, m, &f, target);
 		}
 		if (queue == 0)
 			send_own(p);
-		const uint32_t refusing = spread(p, queue, &q, 0);
+		const uint32_t refusing = spread_over_links(p, queue, &q, 0);
 		if (refusing != 0)
-			(void)spread(p, queue, &q, refusing);
+			(void)spread_over_links(p, queue, &q, refusing);
 	}
 	memcpy(frames + n_seen - q.n, q.frames, q.n * sizeof *frames);
 	return (uint16_t)(n_seen - q.n);
@@ -305,7 +307,7 @@ static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, u
 	return link_ports_send(w->all, w->queue, frames, n);
 }
 
-static bool look(struct frame_port *port)
+static bool look_at_links(struct frame_port *port)
 {
 	const struct link_worker *w = (struct link_worker *)port;
 	uint64_t rx_missed = 0;
@@ -330,7 +332,7 @@ struct frame_port *link_ports_frames(struct link_ports *p)
 
 static void init_worker(struct link_ports *p, uint16_t queue)
 {
-	static const struct frame_port_ops ops = { .receive = receive_frames, .send = send_frames, .look = look };
+	static const struct frame_port_ops ops = { .receive = receive_frames, .send = send_frames, .look = look_at_links };
 	struct link_worker *w = &p->workers[queue];
 	w->all = p;
 	w->queue = queue;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "common/base/scope.h"
 #include "common/bpf/cache/layout.h"
 #include "common/dpdk/frame_port.h"
 #include "common/dpdk/packet_vlan.h"
@@ -15,24 +16,24 @@
 static int leave_flows_to_filter(int fd)
 {
 	// The places of the instructions that jumps lead to.
-	enum { IP6 = 9, PROTOCOL = 11, LEAVE = 13, TAKE };
+	enum { IP6 = 9, PROTOCOL = 11, LEAVE = 13, ACCEPT };
 #define TO(place, from) ((place) - (from)-1)
 	struct sock_filter program[] = {
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)(SKF_AD_OFF + SKF_AD_VLAN_TAG_PRESENT)),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 0, TO(TAKE, 1)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 0, TO(ACCEPT, 1)),
 		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 0),
-		BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, 0x100, TO(TAKE, 3), 0), // a group
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __builtin_bswap16(PUNT_SEQ_MARK), TO(TAKE, 4), 0),
+		BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, 0x100, TO(ACCEPT, 3), 0), // a group
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __builtin_bswap16(PUNT_SEQ_MARK), TO(ACCEPT, 4), 0),
 		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, offsetof(struct eth_header, ether_type)),
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETHER_IP4, 0, TO(IP6, 6)),
 		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, ETH_BYTES + offsetof(struct ip4_header, protocol)),
 		BPF_STMT(BPF_JMP | BPF_JA, TO(PROTOCOL, 8)),
-		[IP6] = BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETHER_IP6, 0, TO(TAKE, IP6)),
+		[IP6] = BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETHER_IP6, 0, TO(ACCEPT, IP6)),
 		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, ETH_BYTES + offsetof(struct ip6_header, next_header)),
 		[PROTOCOL] = BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IP_PROTO_TCP, TO(LEAVE, PROTOCOL), 0),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IP_PROTO_UDP, 0, TO(TAKE, PROTOCOL + 1)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IP_PROTO_UDP, 0, TO(ACCEPT, PROTOCOL + 1)),
 		[LEAVE] = BPF_STMT(BPF_RET | BPF_K, 0),
-		[TAKE] = BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+		[ACCEPT] = BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
 	};
 #undef TO
 	const struct sock_fprog all = { .len = countof(program), .filter = program };
@@ -43,8 +44,7 @@ int packet_filter_add(const struct packet_filter *filter, struct netlink *nl, co
                       struct frame_port *port, struct error *err)
 {
 	struct packet_vlan vlan;
-	if (packet_vlan_find(nl, interface, &vlan, err) != 0)
-		return err->code;
+	TRY(packet_vlan_find(nl, interface, &vlan, err));
 	if (vlan.id != 0)
 		return error_set(err, ERR_INVALID, "it is a VLAN of a trunk");
 	if (kernel_claims_lookup(vlan.link.index) == nullptr)

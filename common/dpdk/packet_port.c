@@ -23,6 +23,7 @@
 #include "common/dpdk/port.h"
 #include "common/dpdk/sockets/packet_ring.h"
 #include "common/io/netlink/kernel_claims.h"
+#include "common/io/os/scoped.h"
 #include "common/model/stored_causes.h"
 #include "common/packet/offload/gso.h"
 #include "common/packet/offload/refragment.h"
@@ -31,17 +32,18 @@
 enum {
 	BATCH = 32,
 	CHAIN = (FRAME_LARGE_BYTES + FRAME_ORDINARY_BYTES - 1) / FRAME_ORDINARY_BYTES, // buffers that hold a large frame
-	SENT_PARTS = 1024, // of all frames that are sent at once, which IOV_MAX also is
-	SOCKET_BYTES = 4 << 20, // that may wait in the kernel, each way: some 60 large frames
+	SENT_PARTS = 1024, // for all frames that are sent at once; this is also IOV_MAX
+	SOCKET_BYTES = 4 << 20, // the socket's buffer in each direction, for some 60 large frames
 	GSO_UDP_L4 = 5, // VIRTIO_NET_HDR_GSO_UDP_L4 of newer headers
 	HEADER_BYTES = sizeof(struct virtio_net_hdr),
 	TAG_BYTES = 4, // of 802.1Q
 };
 
-// The kernel's header goes into the first buffer's headroom: with a ninth part, the kernel would allocate memory for each message.
+// The buffers of one message. The kernel's header goes into the first buffer's headroom, because a ninth iovec would
+// make the kernel allocate memory for each message.
 struct received {
 	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct tpacket_auxdata))];
-	uint32_t n_missing; // of the buffers, from the first on
+	uint32_t n_missing; // so many buffers at the front must be refilled
 	struct rte_mbuf *buffers[CHAIN];
 	struct iovec parts[CHAIN];
 };
@@ -69,11 +71,11 @@ struct packet_port {
 	bool is_uplink;
 	uint32_t longest_frame; // a longer datagram has been reassembled; 0: none has
 	bool is_empty; // as the last receive found it
-	// Frames that were received and are to be given out first: since one of them must be cut.
+	// Received frames that are held back because one of them must be cut. They are given out before any new frame.
 	uint16_t left_first;
 	uint16_t n_left;
-	uint32_t n_cut; // packets that were made of the first one
-	struct gso gso; // of the first one, once n_cut is above 0, or else the next one
+	uint32_t n_cut; // the packets that were cut from the first of these frames
+	struct gso gso; // describes the first frame while n_cut is above 0
 	struct refragment datagram;
 	struct rte_mbuf *left[BATCH];
 };
@@ -102,7 +104,7 @@ void packet_buffers_destroy(struct packet_buffers *b)
 	memory_free(b);
 }
 
-static bool refill(struct packet_buffers *b, struct received *r)
+static bool refill_buffers(struct packet_buffers *b, struct received *r)
 {
 	while (r->n_missing > 0) {
 		struct rte_mbuf *m = rte_pktmbuf_alloc(b->pool);
@@ -116,18 +118,18 @@ static bool refill(struct packet_buffers *b, struct received *r)
 	return true;
 }
 
-// How many messages have room for a frame of any size.
+// Refills the buffers of up to n messages. Returns how many messages have room for a frame of any size.
 static uint16_t make_ready(struct packet_buffers *b, uint16_t n)
 {
 	for (uint16_t i = 0; i < n; i++) {
-		if (!refill(b, &b->received[i]))
+		if (!refill_buffers(b, &b->received[i]))
 			return i;
 		b->in[i].msg_hdr.msg_controllen = sizeof b->received[i].control;
 	}
 	return n;
 }
 
-// The buffers that the frame of a message lies in, as a chain.
+// Takes the buffers that hold a message's frame, and links them into a chain.
 static struct rte_mbuf *take_chain(struct received *r, uint32_t n_bytes)
 {
 	struct rte_mbuf *head = r->buffers[0];
@@ -146,14 +148,15 @@ static struct rte_mbuf *take_chain(struct received *r, uint32_t n_bytes)
 
 // ---- From the VM ----
 
-// A provider's tag (IEEE 802.1ad) has another one than a VLAN's.
+// Returns the EtherType of a frame's tag. A provider's tag (IEEE 802.1ad) has another EtherType than a VLAN's.
 static uint16_t type_of_tag(const struct tpacket_auxdata *aux)
 {
 	return (aux->tp_status & TP_STATUS_VLAN_TPID_VALID) != 0 ? aux->tp_vlan_tpid : ETHER_VLAN;
 }
 
-// The kernel has taken the tag out of the frame, where it belongs unless it is that of the port's VLAN. Some
-// NICs and switches give an uplink's untagged frames a priority tag, which has VLAN 0 and counts as no tag.
+// Returns the tag that must go back into the frame, or NULL. The kernel has stripped the tag, which belongs in the
+// frame unless it names the port's VLAN. Some NICs and switches give an uplink's untagged frames a priority tag, which
+// has VLAN 0 and counts as no tag.
 static const struct tpacket_auxdata *tag_to_keep(const struct packet_port *p, const struct tpacket_auxdata *aux)
 {
 	if ((aux->tp_status & TP_STATUS_VLAN_VALID) == 0)
@@ -182,8 +185,8 @@ static void put_tag(struct rte_mbuf *m, const struct tpacket_auxdata *aux)
 	store16(frame + 2 * MAC_BYTES + 2, be16_from(aux->tp_vlan_tci));
 }
 
-// Until a frame that cannot pass whole is cut, it has this flag, and the offset of its innermost TCP or UDP header in hash.usr.
-// That offset is 0 if the kernel has not given it. A reassembled datagram has the flag, too, but no segment size.
+// This flag marks a frame that cannot pass whole, until it is cut. hash.usr then holds the offset of the innermost TCP
+// or UDP header, or 0 if the kernel has not given it. A reassembled datagram has the flag, too, but no segment size.
 #define TO_CUT RTE_MBUF_F_TX_UDP_SEG
 
 static bool is_to_cut(const struct rte_mbuf *m)
@@ -203,7 +206,7 @@ static bool read_gso(const struct rte_mbuf *m, struct gso *g)
 	       (uint32_t)g->headers_bytes + g->segment_bytes <= FRAME_ORDINARY_BYTES;
 }
 
-// Marks a frame with a segment size as a large one, or as one to cut. False: it is neither.
+// Marks a frame that has a segment size as a large frame, or as a frame to cut. Returns false if it can be neither.
 static bool mark_segmented(struct rte_mbuf *m, const struct virtio_net_hdr *h, bool is_tcp)
 {
 	struct parsed ip;
@@ -237,8 +240,9 @@ static bool mark_reassembled(const struct packet_port *p, struct rte_mbuf *m, co
 	return true;
 }
 
-// Makes what the port promises of a frame, as the kernel describes it. False: it cannot be.
-static bool complete(struct rte_mbuf *m, const struct virtio_net_hdr *h, const struct tpacket_auxdata *tag)
+// Turns a frame, as the kernel describes it, into the form that frame_port.h promises. Returns false if that is
+// impossible.
+static bool complete_frame(struct rte_mbuf *m, const struct virtio_net_hdr *h, const struct tpacket_auxdata *tag)
 {
 	const uint8_t gso_type = h->gso_type & (uint8_t)~VIRTIO_NET_HDR_GSO_ECN;
 	if (__builtin_expect(gso_type == VIRTIO_NET_HDR_GSO_NONE, 1)) {
@@ -254,7 +258,7 @@ static bool complete(struct rte_mbuf *m, const struct virtio_net_hdr *h, const s
 	return tag == nullptr && (is_tcp || gso_type == GSO_UDP_L4) && mark_segmented(m, h, is_tcp);
 }
 
-// A copy of the frame's first bytes, and of n more from `off` on. NULL: no buffer is left.
+// Copies the frame's headers, and n more bytes from `off` on, into a new buffer. Returns NULL if no buffer is left.
 static struct rte_mbuf *copy_part(const struct rte_mbuf *large, uint32_t headers_bytes, uint32_t off, uint32_t n,
                                   struct rte_mempool *pool)
 {
@@ -274,7 +278,7 @@ static struct rte_mbuf *cut_segment(struct packet_port *p, const struct rte_mbuf
 {
 	const struct gso *g = &p->gso;
 	if (p->n_cut == 0)
-		(void)read_gso(large, &p->gso); // as it was when it came
+		(void)read_gso(large, &p->gso); // it succeeded when the frame arrived
 	struct rte_mbuf *m = copy_part(large, g->headers_bytes, g->headers_bytes + p->n_cut * g->segment_bytes,
 	                               gso_payload_bytes(g, p->n_cut), p->port.pool);
 	if (m != nullptr)
@@ -327,11 +331,11 @@ struct taken {
 };
 
 // Takes or refuses a frame that has the kernel's header in front of it.
-static void take(struct packet_port *p, struct taken *t, struct rte_mbuf *m, const struct tpacket_auxdata *tag)
+static void accept_frame(struct packet_port *p, struct taken *t, struct rte_mbuf *m, const struct tpacket_auxdata *tag)
 {
 	struct virtio_net_hdr header;
 	memcpy(&header, rte_pktmbuf_mtod(m, uint8_t *) - HEADER_BYTES, HEADER_BYTES);
-	if (m->pkt_len > ETH_BYTES && (mark_reassembled(p, m, &header) || complete(m, &header, tag))) {
+	if (m->pkt_len > ETH_BYTES && (mark_reassembled(p, m, &header) || complete_frame(m, &header, tag))) {
 		t->has_cut |= is_to_cut(m);
 		t->frames[t->n++] = m;
 		return;
@@ -355,14 +359,15 @@ static uint16_t read_queue(struct packet_port *p, struct taken *t, uint16_t n)
 	for (int i = 0; i < n_received; i++) {
 		const struct mmsghdr *message = &b->in[i];
 		if (message->msg_len > HEADER_BYTES && (message->msg_hdr.msg_flags & MSG_TRUNC) == 0)
-			take(p, t, take_chain(&b->received[i], message->msg_len - HEADER_BYTES), find_tag(p, &message->msg_hdr));
+			accept_frame(p, t, take_chain(&b->received[i], message->msg_len - HEADER_BYTES),
+			             find_tag(p, &message->msg_hdr));
 		else
 			counter_add(&p->port.counters.rx_refused, 1);
 	}
 	return (uint16_t)n_received;
 }
 
-// False: no buffer is left, and the frame stays in its slot.
+// Copies a frame out of its slot in the ring. Returns false if no buffer is left, and the frame then stays in its slot.
 static bool read_slot(struct packet_port *p, struct taken *t, const struct tpacket2_hdr *slot)
 {
 	if (slot->tp_snaplen < slot->tp_len) {
@@ -378,11 +383,11 @@ static bool read_slot(struct packet_port *p, struct taken *t, const struct tpack
 	m->pkt_len = m->data_len = (uint16_t)slot->tp_snaplen;
 	memcpy(rte_pktmbuf_mtod(m, uint8_t *) - HEADER_BYTES, (const uint8_t *)slot + slot->tp_mac - HEADER_BYTES,
 	       HEADER_BYTES + slot->tp_snaplen);
-	take(p, t, m, tag_to_keep(p, &aux));
+	accept_frame(p, t, m, tag_to_keep(p, &aux));
 	return true;
 }
 
-// A link that was down leaves an error in the socket, which fails one call.
+// Reads the socket's queue, with one retry: a link that was down leaves an error in the socket, which fails one call.
 static uint16_t read_long_frames(struct packet_port *p, struct taken *t, uint16_t n)
 {
 	const uint16_t n_read = read_queue(p, t, n);
@@ -431,7 +436,7 @@ static bool may_sleep(struct frame_port *port)
 
 // ---- To the VM ----
 
-// The packet's, behind an outer header if the port takes any.
+// Parses the packet's headers, behind an outer header if the port takes tunnels. Returns true if the packet is TCP.
 static bool read_packet_headers(const struct packet_port *p, const struct rte_mbuf *m, struct parsed *ret_ip)
 {
 	if (frame_read_headers(m, ret_ip) != DROP_NONE)
@@ -447,8 +452,9 @@ static bool read_packet_headers(const struct packet_port *p, const struct rte_mb
 	return ret_ip->protocol == IP_PROTO_TCP;
 }
 
-// What the kernel is told of a large frame. False: it is none that it could take.
-static bool describe(const struct packet_port *p, struct rte_mbuf *m, struct virtio_net_hdr *ret_header)
+// Writes the virtio header that describes a large frame to the kernel. Returns false if the kernel could not take the
+// frame.
+static bool describe_large_frame(const struct packet_port *p, struct rte_mbuf *m, struct virtio_net_hdr *ret_header)
 {
 	struct parsed ip;
 	if (!read_packet_headers(p, m, &ip))
@@ -494,7 +500,7 @@ static uint16_t lay_out(struct packet_port *p, struct rte_mbuf **frames, uint16_
 		if (i == BATCH || n_parts + n_more + m->nb_segs > SENT_PARTS)
 			return i;
 		b->sent[i] = (struct virtio_net_hdr){};
-		if (frame_is_large(m) && !describe(p, m, &b->sent[i]))
+		if (frame_is_large(m) && !describe_large_frame(p, m, &b->sent[i]))
 			b->sent[i].gso_type = UINT8_MAX; // which the kernel refuses
 		struct iovec *parts = &b->sent_parts[n_parts];
 		b->out[i].msg_hdr = (struct msghdr){ .msg_iov = parts, .msg_iovlen = n_more + m->nb_segs };
@@ -510,13 +516,14 @@ static uint16_t lay_out(struct packet_port *p, struct rte_mbuf **frames, uint16_
 	return n;
 }
 
-// A tap does not charge its queue to the socket, so a full one would look like a refusal.
+// A tap does not charge its queue to the socket, so a full queue would look like a refusal.
 static bool is_refusal(const struct packet_port *p, int cause)
 {
 	return !(p->is_tap && cause == ENOBUFS) && packet_sender_is_refusal(p->port.fd, cause);
 }
 
-// For a large frame of IP in IP, which the kernel has refused whole. False: it is none, or not all of its packets were taken.
+// Cuts a large frame of IP in IP, which the kernel has refused whole, and sends its packets. Returns false if the frame
+// is of another kind, or if the kernel did not take all packets.
 static bool send_cut(struct packet_port *p, const struct rte_mbuf *m)
 {
 	struct large_cut cut;
@@ -532,7 +539,7 @@ static bool send_cut(struct packet_port *p, const struct rte_mbuf *m)
 	return cut.segments.n_left == 0;
 }
 
-// As in read_long_frames, the error may be an old one.
+// Sends the messages that lay_out has prepared, with one retry: ENETDOWN may be left over from a link that was down.
 static int send_laid(struct packet_port *p, uint16_t n)
 {
 	const int n_sent = sendmmsg(p->port.fd, p->buffers->out, n, MSG_DONTWAIT);
@@ -562,8 +569,8 @@ static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, u
 
 // ---- The device ----
 
-// Asks for something of the interface by its name.
-static bool ask(const struct packet_port *p, unsigned long what, struct ifreq *ret_answer)
+// Runs an ioctl on the port's interface, which it names in the request.
+static bool query_interface(const struct packet_port *p, unsigned long what, struct ifreq *ret_answer)
 {
 	memcpy(ret_answer->ifr_name, p->interface, sizeof p->interface);
 	return ioctl(p->port.fd, what, ret_answer) == 0;
@@ -574,7 +581,7 @@ static uint16_t mtu_of(uint32_t mtu)
 	return (uint16_t)(mtu < FRAME_ORDINARY_BYTES - ETH_BYTES ? mtu : FRAME_ORDINARY_BYTES - ETH_BYTES);
 }
 
-static bool look(struct frame_port *port)
+static bool look_at_port(struct frame_port *port)
 {
 	struct packet_port *p = (struct packet_port *)port;
 	struct ifreq answer;
@@ -583,14 +590,14 @@ static bool look(struct frame_port *port)
 	if (getsockopt(port->fd, SOL_PACKET, PACKET_STATISTICS, &stats, &n) == 0)
 		p->n_dropped += stats.tp_drops;
 	counter_add(&port->counters.rx_missed, p->n_dropped + counter_read(&p->n_unqueued) - port->counters.rx_missed);
-	if (!ask(p, SIOCGIFINDEX, &answer) || answer.ifr_ifindex != p->link_index)
+	if (!query_interface(p, SIOCGIFINDEX, &answer) || answer.ifr_ifindex != p->link_index)
 		return false;
-	if (ask(p, SIOCGIFFLAGS, &answer)) {
+	if (query_interface(p, SIOCGIFFLAGS, &answer)) {
 		const bool is_up = (answer.ifr_flags & IFF_UP) != 0;
 		port->has_carrier = is_up && (answer.ifr_flags & IFF_RUNNING) != 0;
 		port->trouble = !is_up || port->has_carrier ? nullptr : PORT_NO_CARRIER;
 	}
-	if (ask(p, SIOCGIFMTU, &answer))
+	if (query_interface(p, SIOCGIFMTU, &answer))
 		port->mtu = mtu_of((uint32_t)answer.ifr_mtu);
 	return true;
 }
@@ -606,10 +613,10 @@ static void close_port(struct frame_port *port)
 }
 
 static const struct frame_port_ops packet_port_ops = {
-	.receive = receive, .send = send_frames, .sleep = may_sleep, .look = look, .close = close_port
+	.receive = receive, .send = send_frames, .sleep = may_sleep, .look = look_at_port, .close = close_port
 };
 
-// `ring` may be NULL.
+// Opens a packet socket on the link. `ring` may be NULL. Returns the descriptor, or returns -1 and sets errno.
 static int open_socket(int link_index, uint16_t vlan, struct packet_ring *ring)
 {
 	const int one = 1;
@@ -617,51 +624,48 @@ static int open_socket(int link_index, uint16_t vlan, struct packet_ring *ring)
 	const struct sockaddr_ll addr = { .sll_family = AF_PACKET,
 		                              .sll_protocol = htons(ETH_P_ALL),
 		                              .sll_ifindex = link_index };
-	// Cards have a list of VLANs, too, and this one is not in it.
+	// NICs also filter by a list of VLANs, and the port's VLAN is not in that list.
 	const struct packet_mreq all = { .mr_ifindex = link_index, .mr_type = PACKET_MR_PROMISC };
-	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); // nothing comes before bind
+	SCOPED_FD int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); // nothing comes before bind
 	if (fd < 0)
 		return -1;
 	if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof bytes) != 0)
 		(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes); // unprivileged: as much as allowed
 	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes) != 0)
 		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
-	if (setsockopt(fd, SOL_PACKET, PACKET_VNET_HDR, &one, sizeof one) == 0 &&
-	    setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &one, sizeof one) == 0 &&
-	    setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &one, sizeof one) == 0 &&
-	    (ring == nullptr || packet_ring_init(ring, fd) == 0) &&
-	    (vlan == 0 || setsockopt(fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof all) == 0) &&
-	    (vlan == 0 || packet_vlan_select(fd, vlan) == 0) && bind(fd, (const struct sockaddr *)&addr, sizeof addr) == 0)
-		return fd;
-	const int cause = errno;
-	close(fd);
-	errno = cause;
-	return -1;
+	if (setsockopt(fd, SOL_PACKET, PACKET_VNET_HDR, &one, sizeof one) != 0 ||
+	    setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &one, sizeof one) != 0 ||
+	    setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &one, sizeof one) != 0)
+		return -1;
+	if (ring != nullptr && packet_ring_init(ring, fd) != 0)
+		return -1;
+	if (vlan != 0 && setsockopt(fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof all) != 0)
+		return -1;
+	if (vlan != 0 && packet_vlan_select(fd, vlan) != 0)
+		return -1;
+	if (bind(fd, (const struct sockaddr *)&addr, sizeof addr) != 0)
+		return -1;
+	return fd_take(&fd);
 }
 
-// Nothing of the VM reaches the kernel before it has been told so.
+// Makes the kernel drop all frames of the VM, and only then sets the link up, so that none reaches the kernel's stack.
 static int prepare_link(struct netlink *nl, const char *interface, const struct netlink_link *link, struct error *err)
 {
 	netlink_write_sysctl("ipv6", interface, "disable_ipv6", "1");
-	int code = netlink_drop_received(nl, link->index, true, err);
-	if (code == 0) // what filters by address has not joined the VM's groups
-		code = netlink_set_all_multicast(nl, link->index, err);
-	if (code == 0 && !link->is_up)
-		code = netlink_set_up(nl, link->index, true, err);
-	return code == 0 ? 0 : error_prefix(err, "%s: ", interface);
+	TRY(netlink_drop_received(nl, link->index, true, err));
+	TRY(netlink_set_all_multicast(nl, link->index, err)); // a device that filters by address lacks the VM's groups
+	return link->is_up ? 0 : netlink_set_up(nl, link->index, true, err);
 }
 
 static int open_port(struct packet_buffers *b, struct netlink *nl, const char *interface, bool has_ring,
                      struct frame_port **ret_port, struct error *err)
 {
 	struct packet_vlan vlan;
-	int code = packet_vlan_find(nl, interface, &vlan, err);
-	if (code == 0 && vlan.id == 0) // the new socket takes all frames
+	TRY(packet_vlan_find(nl, interface, &vlan, err));
+	if (vlan.id == 0) // the new socket takes all frames
 		kernel_claim_ingress(vlan.link.index, 0);
-	if (code == 0)
-		code = prepare_link(nl, vlan.interface, &vlan.link, err);
-	if (code != 0)
-		return code;
+	if (prepare_link(nl, vlan.interface, &vlan.link, err) != 0)
+		return error_prefix(err, "%s: ", vlan.interface);
 	struct packet_port *p = memory_array(1, sizeof *p);
 	if (p == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "%s: out of memory for a port", interface);
@@ -680,13 +684,13 @@ static int open_port(struct packet_buffers *b, struct netlink *nl, const char *i
 	};
 	p->port.fd = open_socket(p->link_index, vlan.id, has_ring ? &p->ring : nullptr);
 	if (p->port.fd < 0) {
-		code = error_set(err, ERR_IO, "%s: no packet socket: %s", interface, strerror(errno));
+		const int code = error_set(err, ERR_IO, "%s: no packet socket: %s", interface, strerror(errno));
 		close_port(&p->port);
 		return code;
 	}
 	memcpy(p->port.mac.bytes, vlan.link.mac, sizeof p->port.mac.bytes);
 	text_copy(p->interface, sizeof p->interface, vlan.interface);
-	(void)look(&p->port);
+	(void)look_at_port(&p->port);
 	*ret_port = &p->port;
 	return 0;
 }

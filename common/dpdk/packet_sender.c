@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/counter.h"
+#include "common/io/os/scoped.h"
 #include "common/packet/vlan.h"
 
 enum { BATCH = 32, SOCKET_BYTES = 2 << 20, ADDRESSES_BYTES = 2 * MAC_BYTES };
@@ -19,16 +20,12 @@ int packet_sender_init(struct packet_sender *s, const char *interface, uint16_t 
 	const int one = 1;
 	const int bytes = SOCKET_BYTES;
 	const struct sockaddr_ll addr = { .sll_family = AF_PACKET, .sll_ifindex = (int)if_nametoindex(interface) };
-	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); // protocol 0 receives nothing
+	SCOPED_FD int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); // protocol 0 receives nothing
 	if (fd < 0 || setsockopt(fd, SOL_PACKET, PACKET_QDISC_BYPASS, &one, sizeof one) != 0 ||
-	    bind(fd, (const struct sockaddr *)&addr, sizeof addr) != 0) {
-		const int code = error_set(err, ERR_IO, "%s: no packet socket: %s", interface, strerror(errno));
-		if (fd >= 0)
-			close(fd);
-		return code;
-	}
+	    bind(fd, (const struct sockaddr *)&addr, sizeof addr) != 0)
+		return error_set(err, ERR_IO, "%s: no packet socket: %s", interface, strerror(errno));
 	(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes);
-	*s = (struct packet_sender){ .fd = fd, .vlan = vlan };
+	*s = (struct packet_sender){ .fd = fd_take(&fd), .vlan = vlan };
 	return 0;
 }
 
@@ -37,7 +34,8 @@ void packet_sender_fini(struct packet_sender *s)
 	close(s->fd);
 }
 
-// A full queue gives ENOBUFS, but so does a drop by a filter or a veth. A queue that we have filled still holds frames of this socket.
+// A full queue gives ENOBUFS, but so does a drop by a filter or a veth. A queue that we have filled still holds frames
+// of this socket.
 bool packet_sender_is_refusal(int fd, int cause)
 {
 	int n_queued_bytes;
@@ -46,7 +44,7 @@ bool packet_sender_is_refusal(int fd, int cause)
 	return cause == EMSGSIZE || cause == EINVAL;
 }
 
-// Returns what sendmmsg returns.
+// Sends n frames with sendmmsg, and returns its result.
 static int send_batch(const struct packet_sender *s, struct rte_mbuf **frames, unsigned n)
 {
 	struct mmsghdr messages[BATCH];

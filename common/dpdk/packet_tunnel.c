@@ -9,10 +9,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/io/os/scoped.h"
 #include "common/packet/headers.h"
 
 enum {
-	MARK = 0x416e6174, // of our socket's frames, until they are here
+	MARK = 0x416e6174, // our socket's frames carry it until they reach this program
 	PASS = -1, // TC_ACT_UNSPEC: on to the next filter
 	DROP = 2, // TC_ACT_SHOT
 	IP6_IN_NETWORK_ORDER = (ETHER_IP6 & 0xff) << 8 | ETHER_IP6 >> 8,
@@ -42,7 +43,7 @@ enum {
 #define RETURN_IF_EQUAL(r, value) IF_OTHER(r, value, 1), RETURN
 #define DROP_UNLESS_ZERO IF_EQUAL(BPF_REG_0, 0, 2), SET(BPF_REG_0, DROP), RETURN
 
-// r6: the frame; r7: bytes of the outer header; r8: what is put on; r9: the outer header's protocol.
+// r6: the frame; r7: bytes of the outer header; r8: the flags for adding it again; r9: the outer header's protocol.
 static const struct bpf_insn program[] = {
 	COPY(BPF_REG_6, BPF_REG_1),
 	SET(BPF_REG_0, PASS),
@@ -52,7 +53,7 @@ static const struct bpf_insn program[] = {
 	STORE32(BPF_REG_6, offsetof(struct __sk_buff, mark), BPF_REG_1),
 	LOAD32(BPF_REG_1, BPF_REG_6, offsetof(struct __sk_buff, gso_size)),
 	RETURN_IF_EQUAL(BPF_REG_1, 0),
-	// the longer header of the two; a large frame has more
+	// Load as many bytes as the longer outer header has. A large frame always has more.
 	COPY(BPF_REG_1, BPF_REG_6),
 	SET(BPF_REG_2, ETH_BYTES),
 	COPY(BPF_REG_3, BPF_REG_10),
@@ -72,7 +73,7 @@ static const struct bpf_insn program[] = {
 	SET(BPF_REG_8, ENCAP6),
 	LOAD8(BPF_REG_9, BPF_REG_10, STACK_PROTOCOL6),
 	RETURN_IF_OTHER(BPF_REG_9, IP_PROTO_IP6),
-	// off
+	// Remove the outer header.
 	COPY(BPF_REG_1, BPF_REG_6),
 	COPY(BPF_REG_2, BPF_REG_7),
 	NEGATE(BPF_REG_2),
@@ -80,7 +81,7 @@ static const struct bpf_insn program[] = {
 	SET(BPF_REG_4, BPF_F_ADJ_ROOM_FIXED_GSO),
 	CALL(BPF_FUNC_skb_adjust_room),
 	DROP_UNLESS_ZERO,
-	// and on
+	// Add it again, as an encapsulation that the kernel knows.
 	COPY(BPF_REG_1, BPF_REG_6),
 	COPY(BPF_REG_2, BPF_REG_7),
 	SET(BPF_REG_3, BPF_ADJ_ROOM_MAC),
@@ -99,35 +100,29 @@ static const struct bpf_insn program[] = {
 	RETURN,
 };
 
-static int bpf(int command, union bpf_attr *attr)
-{
-	return (int)syscall(__NR_bpf, command, attr, sizeof *attr);
-}
-
 static int load_program(void)
 {
 	union bpf_attr attr;
-	memset(&attr, 0, sizeof attr); // what the kernel does not know must be 0, padding included
+	memset(&attr, 0, sizeof attr); // the bytes that the kernel does not know must be 0, including padding
 	attr.prog_type = BPF_PROG_TYPE_SCHED_CLS;
 	attr.insn_cnt = countof(program);
 	attr.insns = (uintptr_t)program;
 	attr.license = (uintptr_t) "Apache-2.0";
 	memcpy(attr.prog_name, "ananta_tunnel", sizeof "ananta_tunnel");
-	return bpf(BPF_PROG_LOAD, &attr);
+	return (int)syscall(__NR_bpf, BPF_PROG_LOAD, &attr, sizeof attr);
 }
 
 int packet_tunnel_add(struct netlink *nl, uint32_t link_index, int fd, struct error *err)
 {
 	const uint32_t mark = MARK;
-	const int program_fd = load_program();
+	SCOPED_FD const int program_fd = load_program(); // the tc filter takes a reference of its own
 	if (program_fd < 0)
 		return error_set(err, ERR_IO, "the kernel rejects the BPF program for tunnels: %s", strerror(errno));
-	int code = netlink_put_egress_program(nl, link_index, program_fd, err);
-	close(program_fd); // the filter has it
-	if (code == 0 && setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof mark) != 0) {
-		code = error_set(err, ERR_IO, "cannot set the socket's mark: %s", strerror(errno));
-		packet_tunnel_remove(nl, link_index);
-	}
+	TRY(netlink_put_egress_program(nl, link_index, program_fd, err));
+	if (setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof mark) == 0)
+		return 0;
+	const int code = error_set(err, ERR_IO, "cannot set the socket's mark: %s", strerror(errno));
+	packet_tunnel_remove(nl, link_index);
 	return code;
 }
 

@@ -11,20 +11,24 @@
 int packet_vlan_find(struct netlink *nl, const char *name, struct packet_vlan *ret_vlan, struct error *err)
 {
 	struct packet_vlan v = { .id = 0 };
-	uint64_t id;
-	int code = netlink_get_link(nl, name, &v.link, err);
-	const char *dot = strrchr(name, '.');
-	if (code == 0 && !text_copy(v.interface, sizeof v.interface, name))
-		return error_set(err, ERR_INVALID, "%s: the name is too long for an interface", name);
-	if (code != 0 && dot != nullptr && text_parse_u64(dot + 1, 1, VLAN_ID_MAX, &id) &&
-	    text_format(v.interface, sizeof v.interface, "%.*s", (int)(dot - name), name) &&
-	    netlink_get_link(nl, v.interface, &v.link, nullptr) == 0) {
-		v.id = (uint16_t)id;
-		code = 0;
-	}
-	if (code == 0)
+	const int code = netlink_get_link(nl, name, &v.link, err);
+	if (code == 0) {
+		if (!text_copy(v.interface, sizeof v.interface, name))
+			return error_set(err, ERR_INVALID, "%s: the name is too long for an interface", name);
 		*ret_vlan = v;
-	return code;
+		return 0;
+	}
+	uint64_t id;
+	const char *dot = strrchr(name, '.');
+	if (dot == nullptr || !text_parse_u64(dot + 1, 1, VLAN_ID_MAX, &id))
+		return code;
+	if (!text_format(v.interface, sizeof v.interface, "%.*s", (int)(dot - name), name))
+		return code;
+	if (netlink_get_link(nl, v.interface, &v.link, nullptr) != 0)
+		return code;
+	v.id = (uint16_t)id;
+	*ret_vlan = v;
+	return 0;
 }
 
 int packet_vlan_select(int fd, uint16_t id)

@@ -123,8 +123,8 @@ static uint64_t sum_queue_errors(uint16_t port, const struct rte_eth_stats *stat
 	return sum;
 }
 
-// On some cards this is a command to the firmware.
-static bool ask_card(uint16_t port, struct rte_eth_stats *ret_stats)
+// Reads the NIC's statistics. On some NICs this is a slow command to the firmware.
+static bool read_nic_stats(uint16_t port, struct rte_eth_stats *ret_stats)
 {
 	long_work_begin();
 	const int code = rte_eth_stats_get(port, ret_stats);
@@ -151,10 +151,10 @@ static struct port_io_counters read_one(uint16_t port, struct frame_port *frames
 		return read_queues(frames);
 	struct port_io *io = &port_ios[port];
 	struct rte_eth_stats stats;
-	if (!port_io_is_paused(port) && ask_card(port, &stats)) {
+	if (!port_io_is_paused(port) && read_nic_stats(port, &stats)) {
 		io->counters.rx_errors += take_growth(&io->of_driver.rx_errors, stats.ierrors);
 		io->counters.rx_missed += take_growth(&io->of_driver.rx_missed, stats.imissed);
-		if (io->is_device) // the others also count a full ring there
+		if (io->is_device) // the other drivers also count a full ring as an error
 			io->counters.tx_refused += take_growth(&io->of_driver.tx_refused, stats.oerrors);
 	}
 	struct port_io_counters sum = io->counters;

@@ -12,6 +12,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
@@ -25,16 +26,16 @@
 
 #define BURST 32
 #define NO_DEVICE (-1)
-#define IDLE_ASKS 100 // before a kick is ordered, which costs the guest an exit to its hypervisor
-#define MTU_DEFAULT 1500 // of a guest whose card was not told one (host_mtu)
-#define CONNECT_MS 500 // at least, from an attempt or the end of a connection to the next attempt
-#define FAILED_MIN 2 // connections in a row that say something
+#define IDLE_ASKS 100 // empty polls before a kick is ordered, which costs the guest an exit to its hypervisor
+#define MTU_DEFAULT 1500 // for a guest whose NIC was given no MTU (host_mtu)
+#define CONNECT_MS 500 // the least time from an attempt, or the end of a connection, to the next attempt
+#define FAILED_MIN 2 // so many failed connections in a row are reported
 #define VIRTIO_GUEST_TSO4 7
 #define VIRTIO_GUEST_TSO6 8
 #define VIRTIO_GUEST_UFO 10
 #define VIRTIO_HOST_UFO 14
 
-// What the guest reads is ring 2i, and what it writes is 2i + 1.
+// The guest reads ring 2i, and writes ring 2i + 1.
 #define TO_GUEST(pair) ((uint16_t)(2 * (pair)))
 #define FROM_GUEST(pair) ((uint16_t)(2 * (pair) + 1))
 
@@ -44,7 +45,7 @@ struct vhost_port {
 	struct dpdk_rcu *rcu;
 	int events_fd; // borrowed
 	struct vhost_port *next; // in `ports`
-	int bell_fd; // a timer that wakes the worker after a change or a pause; never read, as the kicks
+	int bell_fd; // a timer that wakes the worker after a change or a pause; like the kicks, it is never read
 	atomic_bool is_closing;
 	bool is_registered; // librte_vhost knows the path
 	bool is_unanswered; // nobody listened at the last attempt
@@ -57,13 +58,13 @@ struct vhost_port {
 	atomic_uint n_to_guest; // rings that are on
 	atomic_uint n_from_guest;
 	atomic_uint mtu;
-	atomic_bool takes_large4; // the guest
+	atomic_bool takes_large4; // the guest accepts large frames of IPv4
 	atomic_bool takes_large6;
-	atomic_bool may_kick; // the guest: a ring is new, or the worker has ordered kicks
+	atomic_bool may_kick; // the guest may send kicks: a ring is new, or the worker has ordered them
 	bool is_on[2 * VHOST_PAIRS_MAX];
-	int kick_fds[VHOST_PAIRS_MAX]; // that `fd` watches; -1: none
+	int kick_fds[VHOST_PAIRS_MAX]; // the kick descriptors that `fd` watches; -1: none
 	struct vhost_setup setup;
-	// Of the worker:
+	// The worker owns these:
 	struct large_watch large;
 	atomic_bool is_cutting; // as `large` says, for the control thread
 	struct moderation moderation;
@@ -71,16 +72,17 @@ struct vhost_port {
 	uint16_t n_idle; // times in a row that nothing was there
 	uint16_t first_pair; // to be asked first
 	uint16_t n_early;
-	struct rte_mbuf *early[BURST]; // that came when the port was about to sleep
+	struct rte_mbuf *early[BURST]; // frames that came when the port was about to sleep
 };
 
-// librte_vhost knows paths and numbers.
+// librte_vhost names a port only by its path or its device number, so these find the port for each.
 static pthread_mutex_t ports_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct vhost_port *ports;
 static uint32_t n_ports;
 static struct vhost_port *_Atomic port_of_vid[RTE_MAX_VHOST_DEVICE];
 
-// librte_vhost serves a connection before it has entered it in its list, from which the connection's end takes it.
+// librte_vhost serves a new connection before adding it to its list, and removes it from that list when it ends. This
+// lock makes the end of a connection wait until the connection is in the list.
 static pthread_mutex_t connect_lock = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
 
 static void put_off_connecting(struct vhost_port *p)
@@ -88,7 +90,7 @@ static void put_off_connecting(struct vhost_port *p)
 	atomic_store(&p->connect_at_ms, clock_ms(CLOCK_MONOTONIC) + CONNECT_MS);
 }
 
-static struct vhost_port *find(const char *path)
+static struct vhost_port *find_port(const char *path)
 {
 	struct vhost_port *p = ports;
 	while (p != nullptr && strcmp(p->path, path) != 0)
@@ -96,7 +98,7 @@ static struct vhost_port *find(const char *path)
 	return p;
 }
 
-static void ring(int fd)
+static void signal_eventfd(int fd)
 {
 	const uint64_t one = 1;
 	(void)!write(fd, &one, sizeof one);
@@ -108,7 +110,7 @@ static void ring_bell(const struct vhost_port *p, uint32_t after_us)
 	(void)timerfd_settime(p->bell_fd, 0, &(struct itimerspec){ .it_value.tv_nsec = after_us * 1000L + 1 }, nullptr);
 }
 
-static void moderate(struct vhost_port *p, enum moderation_way way, struct rte_mbuf *const *frames, uint16_t n)
+static void update_moderation(struct vhost_port *p, enum moderation_way way, struct rte_mbuf *const *frames, uint16_t n)
 {
 	for (uint16_t i = 0; i < n; i++) {
 		const struct rte_mbuf *m = frames[i];
@@ -149,7 +151,7 @@ static int on_connection(int vid)
 	    rte_vhost_extern_callback_register(vid, &ops, nullptr) != 0)
 		return -1;
 	pthread_mutex_lock(&ports_lock);
-	struct vhost_port *p = find(path);
+	struct vhost_port *p = find_port(path);
 	pthread_mutex_unlock(&ports_lock);
 	if (p == nullptr)
 		return -1;
@@ -158,7 +160,8 @@ static int on_connection(int vid)
 	return 0;
 }
 
-// Any failure before the driver runs, since QEMU does not say why it hangs up.
+// Counts every connection that ends before the guest's driver runs as a failure, since QEMU does not say why it hangs
+// up.
 static void on_connection_end(int vid)
 {
 	pthread_mutex_lock(&connect_lock);
@@ -173,10 +176,10 @@ static void on_connection_end(int vid)
 	atomic_store(&p->n_from_guest, 0);
 	atomic_fetch_add(&p->n_failed, 1);
 	atomic_store(&p->is_connected, false);
-	ring(p->events_fd);
+	signal_eventfd(p->events_fd);
 }
 
-static void watch(struct vhost_port *p, int vid, uint16_t pair)
+static void watch_kicks(struct vhost_port *p, int vid, uint16_t pair)
 {
 	struct rte_vhost_vring vring;
 	struct epoll_event event = { .events = EPOLLIN | EPOLLET };
@@ -185,15 +188,16 @@ static void watch(struct vhost_port *p, int vid, uint16_t pair)
 		p->kick_fds[pair] = vring.kickfd;
 }
 
-// While librte_vhost still has the descriptor: QEMU has it, too, so closing it ends nothing.
-static void unwatch(struct vhost_port *p, uint16_t pair)
+// Stops watching a kick descriptor. This must happen while librte_vhost still has the descriptor: QEMU has it, too, so
+// closing it would not remove it from the epoll set.
+static void unwatch_kicks(struct vhost_port *p, uint16_t pair)
 {
 	if (p->kick_fds[pair] >= 0)
 		(void)epoll_ctl(p->base.fd, EPOLL_CTL_DEL, p->kick_fds[pair], nullptr);
 	p->kick_fds[pair] = -1;
 }
 
-// The worker may wait for a lock that the caller holds.
+// This callback must not wait for the worker, which may be waiting for a lock that the caller holds.
 static int on_ring(int vid, uint16_t i, int is_on)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
@@ -205,17 +209,18 @@ static int on_ring(int vid, uint16_t i, int is_on)
 		vhost_setup_on_ring(&p->setup, vid, i);
 	atomic_fetch_add(is_from_guest ? &p->n_from_guest : &p->n_to_guest, is_on != 0 ? 1u : -1u);
 	if (is_from_guest) {
-		unwatch(p, i / 2);
+		unwatch_kicks(p, i / 2);
 		if (is_on)
-			watch(p, vid, i / 2);
+			watch_kicks(p, vid, i / 2);
 		atomic_store(&p->may_kick, true);
 	}
 	ring_bell(p, 0);
 	return 0;
 }
 
-// librte_vhost asks again after each message. During post-copy the worker must not touch the VM's memory: it would wait for a page that
-// comes by the uplink, which it serves itself.
+// Lets the worker use the device. After a refusal, librte_vhost asks again after each message. During post-copy the
+// worker must not touch the VM's memory: it would wait for a page that arrives on the uplink, which the worker itself
+// serves.
 static int on_device(int vid)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
@@ -234,21 +239,22 @@ static int on_device(int vid)
 	atomic_store(&p->vid, vid);
 	atomic_store(&p->may_kick, true);
 	ring_bell(p, 0);
-	ring(p->events_fd);
+	signal_eventfd(p->events_fd);
 	return 0;
 }
 
-// Its memory goes when this returns. The thread that closes a port holds locks for which another may wait that the worker waits for, and nobody
-// else has the port then.
+// The device's memory is unmapped when this returns, so it waits until the worker has left the device. It does not wait
+// while the port is being closed: the closing thread holds locks that another thread may need, and the worker may be
+// waiting for that thread. Nobody else has the port by then.
 static void on_device_end(int vid)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
 	if (p == nullptr)
 		return;
 	atomic_store(&p->vid, NO_DEVICE);
-	ring(p->events_fd);
+	signal_eventfd(p->events_fd);
 	for (uint16_t pair = 0; pair < VHOST_PAIRS_MAX; pair++)
-		unwatch(p, pair);
+		unwatch_kicks(p, pair);
 	if (!atomic_load(&p->is_closing))
 		dpdk_rcu_synchronize(p->rcu);
 }
@@ -268,12 +274,12 @@ static uint16_t accept_burst(struct vhost_port *p, struct rte_mbuf **frames, uin
 	}
 	for (uint16_t i = 0; p->large.has_sample && i < n_kept; i++)
 		large_watch_on_received(&p->large, rte_pktmbuf_mtod(frames[i], const uint8_t *), frames[i]->data_len);
-	moderate(p, MODERATION_FROM_VM, frames, n_kept);
+	update_moderation(p, MODERATION_FROM_VM, frames, n_kept);
 	return n_kept;
 }
 
-// From all rings in turn, each time beginning with another one.
-static uint16_t dequeue(struct vhost_port *p, int vid, struct rte_mbuf **frames, uint16_t n)
+// Receives from all rings in turn, and begins with another ring each time.
+static uint16_t dequeue_frames(struct vhost_port *p, int vid, struct rte_mbuf **frames, uint16_t n)
 {
 	const uint16_t n_pairs = (uint16_t)atomic_load_explicit(&p->n_from_guest, memory_order_relaxed);
 	uint16_t n_all = 0;
@@ -310,12 +316,13 @@ static uint16_t vhost_receive(struct frame_port *port, struct rte_mbuf **frames,
 	if (atomic_load_explicit(&p->may_kick, memory_order_relaxed) && atomic_exchange(&p->may_kick, false))
 		order_kicks(p, vid, false);
 	p->is_pausing = false;
-	n = dequeue(p, vid, frames, n);
+	n = dequeue_frames(p, vid, frames, n);
 	p->n_idle = n > 0 ? 0 : p->n_idle + 1;
 	return n;
 }
 
-// With EVENT_IDX a kick is for one frame: it is ordered anew for each sleep. What came before the order is found by looking once more.
+// With EVENT_IDX a kick covers one frame, so it is ordered anew for each sleep. One more poll then finds the frames
+// that came before the order.
 static bool vhost_sleep(struct frame_port *port)
 {
 	struct vhost_port *p = (struct vhost_port *)port;
@@ -337,15 +344,16 @@ static bool vhost_sleep(struct frame_port *port)
 	order_kicks(p, vid, true);
 	atomic_store_explicit(&p->may_kick, true, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst);
-	p->n_early = dequeue(p, vid, p->early, BURST);
+	p->n_early = dequeue_frames(p, vid, p->early, BURST);
 	return p->n_early == 0;
 }
 
 // ---- To the VM
 
-// A large frame on its way into the VM's memory. librte_vhost would write the sum of the pseudo-header without the length, as network cards want
-// it; Linux wants it with the length, and a VM that forwards the frame would send wrong checksums. It leaves the field alone when the headers do not
-// lie in one buffer: so the Ethernet header is one of its own, which borrows its bytes from the frame.
+// A large frame on its way into the VM's memory. librte_vhost would write the sum of the pseudo-header without the
+// length, as NICs want it. Linux wants the sum with the length, so a VM that forwards the frame would send wrong
+// checksums. librte_vhost leaves the field alone if the headers do not lie in one buffer. So the Ethernet header gets a
+// buffer of its own, which borrows its bytes from the frame.
 struct split {
 	struct rte_mbuf head;
 	struct rte_mbuf *frame;
@@ -384,7 +392,7 @@ static void split_end(const struct split *s)
 	s->frame->data_len += ETH_BYTES;
 }
 
-// Frames of a flow take one ring, and so stay in order.
+// Chooses the queue pair for a frame. All frames of a flow take one ring, and so stay in order.
 static uint16_t pair_of(const struct vhost_port *p, const struct rte_mbuf *m)
 {
 	const uint32_t n_pairs = atomic_load_explicit(&p->n_to_guest, memory_order_relaxed);
@@ -395,8 +403,8 @@ static uint16_t pair_of(const struct vhost_port *p, const struct rte_mbuf *m)
 	const struct ip6_header *ip6 = (const struct ip6_header *)l3;
 	const bool is_ip6 = ip4->version_ihl >> 4 == 6;
 	const uint8_t protocol = is_ip6 ? ip6->next_header : ip4->protocol;
-	const bool is_fragment =
-		!is_ip6 && (ip4->fragment & be16_from(IP4_MORE_FRAGMENTS | IP4_OFFSET_MASK)) != 0; // of IPv6: a protocol
+	// An IPv6 fragment needs no check, since its next header is neither TCP nor UDP.
+	const bool is_fragment = !is_ip6 && (ip4->fragment & be16_from(IP4_MORE_FRAGMENTS | IP4_OFFSET_MASK)) != 0;
 	uint64_t key =
 		is_ip6 ? load64(ip6->src) ^ load64(ip6->src + 8) ^ load64(ip6->dst) ^ load64(ip6->dst + 8) : load64(&ip4->src);
 	if (!is_fragment && (protocol == IP_PROTO_TCP || protocol == IP_PROTO_UDP))
@@ -420,7 +428,7 @@ struct run {
 	struct split splits[BURST];
 };
 
-// Ends before a frame for another ring, and before one that must be cut.
+// Collects a run of frames. The run ends before a frame for another ring, and before a frame that must be cut.
 static void run_begin(struct run *r, const struct vhost_port *p, struct rte_mbuf *const *frames, uint16_t n)
 {
 	r->n = r->n_splits = 0;
@@ -466,7 +474,8 @@ static void watch_sent(struct vhost_port *p, struct rte_mbuf *const *frames, uin
 	atomic_store_explicit(&p->is_cutting, large_watch_is_cutting(&p->large), memory_order_relaxed);
 }
 
-// For a guest that takes no large frames. False: it has no room even for the first packet. What it has none for after that is lost, as on any wire.
+// Cuts a large frame for a guest that takes none, and sends the packets. Returns false if the guest has no room even
+// for the first packet. Later packets that find no room are lost, as on any wire.
 static bool send_cut(struct vhost_port *p, int vid, struct rte_mbuf *m)
 {
 	struct large_cut cut;
@@ -498,7 +507,7 @@ static uint16_t vhost_send(struct frame_port *port, struct rte_mbuf **frames, ui
 	const int vid = atomic_load_explicit(&p->vid, memory_order_acquire);
 	struct run run;
 	uint16_t n_taken = 0;
-	moderate(p, MODERATION_TO_VM, frames, n);
+	update_moderation(p, MODERATION_TO_VM, frames, n);
 	while (vid != NO_DEVICE && n_taken < n) {
 		run_begin(&run, p, frames + n_taken, (uint16_t)(n - n_taken));
 		if (run.n == 0) {
@@ -512,24 +521,25 @@ static uint16_t vhost_send(struct frame_port *port, struct rte_mbuf **frames, ui
 			watch_sent(p, frames + n_taken, n_sent, run.now_ms);
 		rte_pktmbuf_free_bulk(frames + n_taken, n_sent);
 		n_taken += n_sent;
-		if (n_sent == 0) // once more as long as the guest makes room
+		if (n_sent == 0) // otherwise try again, since the guest is making room
 			break;
 	}
 	return n_taken;
 }
 
-// ---- Of the control thread
+// ---- The control thread
 
 // Waits until librte_vhost has done with the connection.
-static void unregister(struct vhost_port *p)
+static void unregister_path(struct vhost_port *p)
 {
 	if (p->is_registered)
 		(void)rte_vhost_driver_unregister(p->path);
 	p->is_registered = false;
 }
 
-// librte_vhost could connect again by itself. But when a VM ends while its port is closed, as after every migration, it may go on trying with what it
-// has freed. So each registration is for one attempt. UDP is not segmented by anybody here.
+// Makes one attempt to connect to QEMU. librte_vhost could reconnect by itself. But when a VM ends while its port is
+// being closed, as after every migration, the library may keep trying with memory that it has freed. So each
+// registration is for one attempt. UFO is disabled, since nothing here segments UDP.
 static void try_to_connect(struct vhost_port *p)
 {
 	static const struct rte_vhost_device_ops device_ops = {
@@ -546,7 +556,7 @@ static void try_to_connect(struct vhost_port *p)
 	    stat(p->path, &file) != 0 || !S_ISSOCK(file.st_mode))
 		return;
 	put_off_connecting(p);
-	unregister(p);
+	unregister_path(p);
 	const uint64_t postcopy = vhost_setup_can_postcopy() ? RTE_VHOST_USER_POSTCOPY_SUPPORT : 0;
 	const char *shortage = vhost_setup_find_shortage();
 	if (shortage != nullptr || rte_vhost_driver_register(p->path, flags | postcopy) != 0) {
@@ -563,7 +573,8 @@ static void try_to_connect(struct vhost_port *p)
 	pthread_mutex_unlock(&connect_lock);
 }
 
-// librte_vhost does not say why it could not connect. NULL: the socket is not the cause.
+// Looks for the reason why librte_vhost could not connect, which the library does not say. Returns NULL if the socket
+// is not the cause.
 static const char *find_socket_trouble(const struct vhost_port *p)
 {
 	struct stat file;
@@ -613,7 +624,7 @@ static bool vhost_look(struct frame_port *port)
 	return true;
 }
 
-static void forget(struct vhost_port *p)
+static void forget_port(struct vhost_port *p)
 {
 	pthread_mutex_lock(&ports_lock);
 	for (struct vhost_port **at = &ports; *at != nullptr; at = &(*at)->next) {
@@ -626,7 +637,7 @@ static void forget(struct vhost_port *p)
 	pthread_mutex_unlock(&ports_lock);
 }
 
-static void destroy(struct vhost_port *p)
+static void destroy_port(struct vhost_port *p)
 {
 	if (p->base.fd >= 0)
 		close(p->base.fd);
@@ -635,27 +646,29 @@ static void destroy(struct vhost_port *p)
 	memory_free(p);
 }
 
+SCOPED_PTR_DEFINE(struct vhost_port *, destroy_port)
+
 static void vhost_close(struct frame_port *port)
 {
 	struct vhost_port *p = (struct vhost_port *)port;
 	atomic_store(&p->is_closing, true);
-	unregister(p);
-	for (uint32_t vid = 0; vid < RTE_MAX_VHOST_DEVICE;
-	     vid++) { // nobody reports the end of a connection that existed until now
+	unregister_path(p);
+	// Nobody reports the end of a connection that existed until now.
+	for (uint32_t vid = 0; vid < RTE_MAX_VHOST_DEVICE; vid++) {
 		struct vhost_port *expected = p;
 		(void)atomic_compare_exchange_strong(&port_of_vid[vid], &expected, nullptr);
 	}
 	rte_pktmbuf_free_bulk(p->early, p->n_early);
 	ring_memory_release(&p->setup.memory);
-	forget(p);
-	destroy(p);
+	forget_port(p);
+	destroy_port(p);
 }
 
 static int take_path(struct vhost_port *p, struct error *err)
 {
 	int code = 0;
 	pthread_mutex_lock(&ports_lock);
-	if (find(p->path) != nullptr) {
+	if (find_port(p->path) != nullptr) {
 		code = error_set(err, ERR_CONFLICT, "another port has the socket %s", p->path);
 	} else if (n_ports == VHOST_PORTS_MAX) {
 		code = error_set(err, ERR_LIMIT, "%d vhost-user ports are already open", VHOST_PORTS_MAX);
@@ -681,7 +694,7 @@ static int make_descriptors(struct vhost_port *p, struct error *err)
 int vhost_port_open(const struct vhost_port_config *config, struct frame_port **ret_port, struct error *err)
 {
 	static const struct frame_port_ops ops = { vhost_receive, vhost_send, vhost_sleep, vhost_look, vhost_close };
-	struct vhost_port *p = memory_array(1, sizeof *p);
+	SCOPED_PTR(destroy_port) struct vhost_port *p = memory_array(1, sizeof *p);
 	if (p == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for a vhost-user port");
 	p->base = (struct frame_port){ .ops = &ops, .pool = config->pool, .fd = -1, .mtu = MTU_DEFAULT };
@@ -694,20 +707,13 @@ int vhost_port_open(const struct vhost_port_config *config, struct frame_port **
 	atomic_init(&p->mtu, MTU_DEFAULT);
 	for (uint16_t pair = 0; pair < VHOST_PAIRS_MAX; pair++)
 		p->kick_fds[pair] = -1;
-	int code = config->path[0] == '/' && text_copy(p->path, sizeof p->path, config->path)
-	               ? 0
-	               : error_set(err, ERR_INVALID,
-	                           "a socket's path must be absolute and have at most %d characters, got \"%.120s\"",
-	                           VHOST_PATH_BYTES - 1, config->path);
-	if (code == 0)
-		code = make_descriptors(p, err);
-	if (code == 0)
-		code = take_path(p, err);
-	if (code != 0) {
-		destroy(p);
-		return code;
-	}
+	if (config->path[0] != '/' || !text_copy(p->path, sizeof p->path, config->path))
+		return error_set(err, ERR_INVALID,
+		                 "a socket's path must be absolute and have at most %d characters, got \"%.120s\"",
+		                 VHOST_PATH_BYTES - 1, config->path);
+	TRY(make_descriptors(p, err));
+	TRY(take_path(p, err));
 	try_to_connect(p);
-	*ret_port = &p->base;
+	*ret_port = &TAKE(p)->base;
 	return 0;
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/io/os/scoped.h"
 
 #define INFO "PMD_INFO_STRING= "
 #define FIRMWARE "/lib/firmware/"
@@ -23,7 +24,8 @@ struct file {
 	size_t n;
 };
 
-// The string that begins at the next `prefix`; NULL: there is none. Strings in these files end with a 0.
+// Returns the string that begins at the next `prefix`, or NULL if there is none. Strings in these files end with a zero
+// byte.
 static const char *next_string(const struct file *f, const char *from, const char *prefix)
 {
 	const size_t n_rest = f->n - (size_t)(from - f->bytes);
@@ -37,7 +39,9 @@ static bool id_is(const json_t *ids, size_t which, uint16_t id)
 	return value == id || value == ANY_ID;
 }
 
-// "* igb_uio | vfio-pci": one of them takes the card from the kernel. "* ib_uverbs & mlx5_core": all of them drive it, beside DPDK.
+// Returns the kernel module that the NIC must be bound to, or "" if it needs none. In a list like "* igb_uio |
+// vfio-pci", one of the modules takes the NIC from the kernel. In "* ib_uverbs & mlx5_core", all of them drive it,
+// beside DPDK.
 static const char *module_of(const char *modules)
 {
 	if (strstr(modules, "vfio") != nullptr)
@@ -47,9 +51,10 @@ static const char *module_of(const char *modules)
 	return strstr(modules, "igb_uio") != nullptr ? "igb_uio" : "";
 }
 
-static bool knows(const char *text, struct card_pci *pci)
+// Returns true if the DPDK driver that this JSON text describes supports the NIC, and then notes the driver in *pci.
+static bool match_driver(const char *text, struct card_pci *pci)
 {
-	json_t *info = json_loads(text, 0, nullptr);
+	json_auto_t *info = json_loads(text, 0, nullptr);
 	const json_t *ids = json_object_get(info, "pci_ids");
 	const char *name = json_string_value(json_object_get(info, "name"));
 	const char *modules = json_string_value(json_object_get(info, "kmod"));
@@ -58,16 +63,16 @@ static bool knows(const char *text, struct card_pci *pci)
 		const json_t *id = json_array_get(ids, i);
 		is_known = json_integer_value(json_array_get(id, 0)) == pci->vendor && id_is(id, 1, pci->device);
 	}
-	if (is_known && name != nullptr) {
-		text_copy(pci->dpdk_driver, sizeof pci->dpdk_driver, name);
-		text_copy(pci->module, sizeof pci->module, modules != nullptr ? module_of(modules) : "vfio-pci");
-		pci->takes_uio = modules != nullptr && strstr(modules, UIO) != nullptr;
-	}
-	json_decref(info);
-	return is_known && name != nullptr;
+	if (!is_known || name == nullptr)
+		return false;
+	text_copy(pci->dpdk_driver, sizeof pci->dpdk_driver, name);
+	text_copy(pci->module, sizeof pci->module, modules != nullptr ? module_of(modules) : "vfio-pci");
+	pci->takes_uio = modules != nullptr && strstr(modules, UIO) != nullptr;
+	return true;
 }
 
-// A driver may name several, for cards of several kinds: one of them is enough.
+// Notes a missing firmware file in *pci. A driver may name several files, for NICs of several kinds, and any of them is
+// enough.
 static void find_firmware(const char *root, const struct file *f, struct card_pci *pci)
 {
 	char path[PATH_BYTES];
@@ -81,10 +86,10 @@ static void find_firmware(const char *root, const struct file *f, struct card_pc
 	}
 }
 
-static bool search(const char *root, const struct file *f, struct card_pci *pci)
+static bool search_driver_infos(const char *root, const struct file *f, struct card_pci *pci)
 {
 	for (const char *at = f->bytes; (at = next_string(f, at, INFO)) != nullptr; at += strlen(at)) {
-		if (!knows(at + strlen(INFO), pci))
+		if (!match_driver(at + strlen(INFO), pci))
 			continue;
 		find_firmware(root, f, pci);
 		return true;
@@ -95,19 +100,15 @@ static bool search(const char *root, const struct file *f, struct card_pci *pci)
 static bool search_file(const char *root, const char *path, struct card_pci *pci)
 {
 	struct stat status;
-	bool is_found = false;
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW); // links are other names of the same files
-	if (fd < 0)
+	SCOPED_FD const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW); // links are other names of the same files
+	if (fd < 0 || fstat(fd, &status) != 0 || status.st_size <= 0)
 		return false;
-	if (fstat(fd, &status) == 0 && status.st_size > 0) {
-		struct file f = { .n = (size_t)status.st_size };
-		void *map = mmap(nullptr, f.n, PROT_READ, MAP_PRIVATE, fd, 0);
-		f.bytes = map;
-		is_found = map != MAP_FAILED && search(root, &f, pci);
-		if (map != MAP_FAILED)
-			munmap(map, f.n);
-	}
-	close(fd);
+	const size_t n = (size_t)status.st_size;
+	void *map = mmap(nullptr, n, PROT_READ, MAP_PRIVATE, fd, 0);
+	if (map == MAP_FAILED)
+		return false;
+	const bool is_found = search_driver_infos(root, &(struct file){ map, n }, pci);
+	munmap(map, n);
 	return is_found;
 }
 

@@ -18,6 +18,7 @@
 #include "common/dpdk/ethtool.h"
 #include "common/io/netlink/netlink.h"
 #include "common/io/os/pci_address.h"
+#include "common/io/os/scoped.h"
 
 #define PCI_DEVICES "/sys/bus/pci/devices/"
 #define NETWORK_CLASS 0x02 // PCI's base class
@@ -35,28 +36,23 @@ static const char *last_part(const char *path)
 uint64_t card_read_number(const char *path)
 {
 	char text[32] = "";
-	FILE *f = fopen(path, "re");
-	if (f == nullptr)
+	SCOPED_PTR(fclose) FILE *f = fopen(path, "re");
+	if (f == nullptr || fgets(text, sizeof text, f) == nullptr)
 		return 0;
-	if (fgets(text, sizeof text, f) == nullptr)
-		text[0] = '\0';
-	fclose(f);
 	return strtoull(text, nullptr, 0); // "0x8086" and "512"
 }
 
 static bool file_has(const char *path, const char *word)
 {
 	char line[1024];
-	bool has = false;
-	FILE *f = fopen(path, "re");
-	while (f != nullptr && !has && fgets(line, sizeof line, f) != nullptr)
-		has = strstr(line, word) != nullptr;
-	if (f != nullptr)
-		fclose(f);
-	return has;
+	SCOPED_PTR(fclose) FILE *f = fopen(path, "re");
+	while (f != nullptr && fgets(line, sizeof line, f) != nullptr)
+		if (strstr(line, word) != nullptr)
+			return true;
+	return false;
 }
 
-// The name of what a link points to; "" when there is none.
+// Reads the last component of a symbolic link's target, or "" if there is no such link.
 static void read_link_name(const char *path, char *name, size_t size)
 {
 	char target[PATH_BYTES];
@@ -68,7 +64,7 @@ static void read_link_name(const char *path, char *name, size_t size)
 	text_copy(name, size, last_part(target));
 }
 
-// ---- the card
+// ---- the NIC
 
 static void path_of(char *path, const char *root, const char *address, const char *file)
 {
@@ -96,8 +92,9 @@ static void read_driver(const char *root, const char *address, char name[CARD_NA
 	read_link_name(path, name, CARD_NAME_BYTES);
 }
 
-// vfio opens a group when no driver of the kernel has a device of it; bridges do no harm.
-static bool hinders(const char *driver)
+// Returns true if this driver keeps vfio from opening an IOMMU group. No kernel driver may have a device of the group,
+// but bridges do no harm.
+static bool blocks_vfio(const char *driver)
 {
 	return driver[0] != '\0' && strcmp(driver, "vfio-pci") != 0 && strcmp(driver, "pcieport") != 0 &&
 	       strcmp(driver, "pci-stub") != 0;
@@ -115,7 +112,7 @@ static void read_iommu_group(const char *root, struct card_pci *pci)
 	for (size_t i = 0; i < members.gl_pathc; i++) {
 		const char *address = last_part(members.gl_pathv[i]);
 		read_driver(root, address, driver);
-		if (strcmp(address, pci->address) == 0 || !hinders(driver))
+		if (strcmp(address, pci->address) == 0 || !blocks_vfio(driver))
 			continue;
 		text_copy(pci->neighbor, sizeof pci->neighbor, address);
 		pci->n_neighbors++;
@@ -170,7 +167,7 @@ static void read_addresses(struct card_link *link)
 	freeifaddrs(all);
 }
 
-// Returns the PCI address of its card; "" when it has none.
+// Reads the facts of an interface. Writes the PCI address of its NIC to `bus`, or "" if it has none.
 static void read_link(struct card_link *link, char bus[CARD_NAME_BYTES])
 {
 	struct netlink *nl;
@@ -202,11 +199,10 @@ static void read_link(struct card_link *link, char bus[CARD_NAME_BYTES])
 
 static bool has_af_xdp(const char *root)
 {
-	int fd = socket(AF_XDP, SOCK_RAW | SOCK_CLOEXEC, 0);
-	const bool has = fd >= 0 || errno != EAFNOSUPPORT;
-	if (fd >= 0)
-		close(fd);
-	return has && card_drivers_has(root, "net_af_xdp");
+	SCOPED_FD const int fd = socket(AF_XDP, SOCK_RAW | SOCK_CLOEXEC, 0);
+	if (fd < 0 && errno == EAFNOSUPPORT)
+		return false;
+	return card_drivers_has(root, "net_af_xdp");
 }
 
 static bool has_module(const char *root, const char *name)
@@ -248,13 +244,12 @@ static uint32_t available_mb(const char *root)
 	char line[128];
 	uint64_t n_kb = 0;
 	text_format(path, sizeof path, "%s/proc/meminfo", root);
-	FILE *f = fopen(path, "re");
+	SCOPED_PTR(fclose) FILE *f = fopen(path, "re");
 	if (f == nullptr)
 		return 0;
 	while (fgets(line, sizeof line, f) != nullptr)
 		if (strncmp(line, field, strlen(field)) == 0)
 			n_kb = strtoull(line + strlen(field), nullptr, 10);
-	fclose(f);
 	return (uint32_t)(n_kb >> 10);
 }
 

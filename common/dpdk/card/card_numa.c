@@ -9,21 +9,20 @@
 #include "common/base/text.h"
 #include "common/dpdk/memory_policy.h"
 #include "common/io/os/log.h"
+#include "common/io/os/scoped.h"
 
 enum { LOWER_LEVELS_MAX = 4 };
 
-// ---- The card's node ----
+// ---- The NIC's node ----
 
-// Leaves "" if there is no such file.
+// Reads the first line of a file, without its newline. Leaves "" if there is no such file.
 static void read_line(const char *directory, const char *file, char *line, int size)
 {
 	char path[PATH_MAX];
 	text_format(path, sizeof path, "%s/%s", directory, file);
-	FILE *f = fopen(path, "re");
+	SCOPED_PTR(fclose) FILE *f = fopen(path, "re");
 	if (f == nullptr || fgets(line, size, f) == nullptr)
 		line[0] = '\0';
-	if (f != nullptr)
-		fclose(f);
 	line[strcspn(line, "\n")] = '\0';
 }
 

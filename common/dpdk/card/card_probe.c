@@ -34,21 +34,20 @@ static json_t *config_of(const struct card_report *r)
 
 int card_probe(const char *what, const char *program, uint32_t n_workers_max)
 {
-	const struct card_program asker = { .name = program,
-		                                .n_workers_max = n_workers_max,
-		                                .mtu = NODE_MTU_DEFAULT,
-		                                .mtu_min = PATH_PACKET_BYTES_MAX + ENCAP_BYTES };
+	const struct card_program requester = { .name = program,
+		                                    .n_workers_max = n_workers_max,
+		                                    .mtu = NODE_MTU_DEFAULT,
+		                                    .mtu_min = PATH_PACKET_BYTES_MAX + ENCAP_BYTES };
 	struct card_facts facts;
 	struct card_report report;
 	card_facts_read("", what, &facts);
-	card_check(&facts, &asker, &report);
+	card_check(&facts, &requester, &report);
 	print_lines(&report);
 	if (report.has_uplink) {
 		card_numa_print(what);
-		json_t *config = config_of(&report);
+		json_auto_t *config = config_of(&report);
 		(void)json_dumpf(config, stdout, JSON_INDENT(2));
 		printf("\n");
-		json_decref(config);
 	}
 	return report.n_missing == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

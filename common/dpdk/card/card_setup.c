@@ -7,6 +7,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/dpdk/card/card_facts.h"
 #include "common/dpdk/card/card_numa.h"
 #include "common/io/os/child.h"
@@ -23,7 +24,7 @@ struct nics {
 	const char *root;
 	uint32_t n;
 	struct card_facts items[NODE_LINKS];
-	struct card_numa numa; // of the first
+	struct card_numa numa; // of the first NIC
 };
 
 // ---- files ----
@@ -44,7 +45,7 @@ __attribute__((format(printf, 2, 3))) static struct path path_in(const struct ni
 	return path;
 }
 
-static bool exists(struct path path)
+static bool path_exists(struct path path)
 {
 	return access(path.text, F_OK) == 0;
 }
@@ -102,7 +103,7 @@ static void check_as_taken(const struct nics *nics, uint32_t i, const char *prog
 static void check_is_free(const struct nics *nics, const struct card_pci *pci, json_t *plan)
 {
 	const bool is_open = card_read_number(path_in(nics, PCI_BUS "/devices/%s/enable", pci->address).text) != 0;
-	if (strcmp(pci->kernel_driver, "vfio-pci") == 0 && is_open && !exists(path_in(nics, PAGES_NOTE)))
+	if (strcmp(pci->kernel_driver, "vfio-pci") == 0 && is_open && !path_exists(path_in(nics, PAGES_NOTE)))
 		add_text(plan, "missing", json_sprintf("a VM or another program uses %s", pci->address));
 	if (pci->kernel_driver[0] != '\0' && !card_is_bound(pci) && pci->interface[0] == '\0')
 		add_text(plan, "missing", json_sprintf("the interface of %s is in another network namespace", pci->address));
@@ -120,7 +121,7 @@ static void check_nic(const struct nics *nics, uint32_t i, const char *program, 
 	if (!report.has_uplink)
 		return;
 	check_is_free(nics, pci, plan);
-	if (pci->module[0] == '\0' && !exists(path_in(nics, PCI_BUS "/devices/%s/infiniband_verbs", pci->address)))
+	if (pci->module[0] == '\0' && !path_exists(path_in(nics, PCI_BUS "/devices/%s/infiniband_verbs", pci->address)))
 		add_text(plan, "missing", json_sprintf("%s has no verbs device: install rdma-core, and reboot", pci->address));
 }
 
@@ -134,15 +135,15 @@ static struct path pages_file(const struct nics *nics)
 static void check_memory(const struct nics *nics, json_t *plan)
 {
 	const uint32_t mb = nics->items[0].machine.available_mb;
-	if (!exists(pages_file(nics)))
+	if (!path_exists(pages_file(nics)))
 		add_text(plan, "missing", json_string("this kernel has no hugepages of 2 MB"));
-	else if (!exists(path_in(nics, PAGES_NOTE)) && mb < CARD_MEMORY_MB + SPARE_MB)
+	else if (!path_exists(path_in(nics, PAGES_NOTE)) && mb < CARD_MEMORY_MB + SPARE_MB)
 		add_text(plan, "missing",
 		         json_sprintf("hugepages and tables need %u MB of memory, and %u MB are available",
 		                      CARD_MEMORY_MB + SPARE_MB, mb));
 }
 
-// Returns -1 if there is none.
+// Returns the highest CPU of the set, or -1 if the set is empty.
 static int last_cpu(const cpu_set_t *cpus)
 {
 	int cpu = CPU_SETSIZE - 1;
@@ -206,14 +207,13 @@ static int set_pages(const struct nics *nics, uint64_t n, struct error *err)
 	return write_file(pages_file(nics), text, err);
 }
 
-// It adds to the pool, because the pages that are free may be meant for VMs.
+// Adds hugepages to the kernel's pool, because the pages that are free may be meant for VMs.
 static int reserve_pages(const struct nics *nics, struct error *err)
 {
 	const uint64_t n_before = card_read_number(pages_file(nics).text);
-	if (exists(path_in(nics, PAGES_NOTE)))
+	if (path_exists(path_in(nics, PAGES_NOTE)))
 		return 0;
-	if (set_pages(nics, n_before + N_PAGES, err) != 0)
-		return err->code;
+	TRY(set_pages(nics, n_before + N_PAGES, err));
 	if (card_read_number(pages_file(nics).text) >= n_before + N_PAGES)
 		return write_file(path_in(nics, PAGES_NOTE), "", err);
 	(void)set_pages(nics, n_before, err);
@@ -221,20 +221,20 @@ static int reserve_pages(const struct nics *nics, struct error *err)
 	                 CARD_MEMORY_MB);
 }
 
-// With a newline alone as the driver, the kernel chooses its own.
-static int rebind(const struct nics *nics, const struct card_pci *pci, const char *driver, struct error *err)
+// Binds the NIC to another driver. If `driver` is only a newline, the kernel chooses the driver.
+static int rebind_nic(const struct nics *nics, const struct card_pci *pci, const char *driver, struct error *err)
 {
 	const struct path unbind = path_in(nics, PCI_BUS "/devices/%s/driver/unbind", pci->address);
-	int code = write_file(path_in(nics, PCI_BUS "/devices/%s/driver_override", pci->address), driver, err);
-	if (code == 0 && exists(unbind))
-		code = write_file(unbind, pci->address, err);
-	return code != 0 ? code : write_file(path_in(nics, PCI_BUS "/drivers_probe"), pci->address, err);
+	TRY(write_file(path_in(nics, PCI_BUS "/devices/%s/driver_override", pci->address), driver, err));
+	if (path_exists(unbind))
+		TRY(write_file(unbind, pci->address, err));
+	return write_file(path_in(nics, PCI_BUS "/drivers_probe"), pci->address, err);
 }
 
 static int load_module(const struct nics *nics, const char *module, struct error *err)
 {
 	struct child_output out;
-	if (exists(path_in(nics, PCI_BUS "/drivers/%s", module)))
+	if (path_exists(path_in(nics, PCI_BUS "/drivers/%s", module)))
 		return 0;
 	const int code = child_run((const char *const[]){ "modprobe", module, nullptr }, PATH_MAX, MODPROBE_MS, &out, err);
 	memory_free(out.text);
@@ -245,14 +245,12 @@ static int load_module(const struct nics *nics, const char *module, struct error
 
 static int bind_nic(const struct nics *nics, const struct card_pci *pci, struct error *err)
 {
-	int code = load_module(nics, pci->module, err);
-	if (code == 0)
-		code = write_file(path_in(nics, CARD_SETUP_NOTES "/%s", pci->address), "", err);
-	if (code == 0)
-		code = rebind(nics, pci, pci->module, err);
-	if (code == 0 && !exists(path_in(nics, PCI_BUS "/drivers/%s/%s", pci->module, pci->address)))
+	TRY(load_module(nics, pci->module, err));
+	TRY(write_file(path_in(nics, CARD_SETUP_NOTES "/%s", pci->address), "", err));
+	TRY(rebind_nic(nics, pci, pci->module, err));
+	if (!path_exists(path_in(nics, PCI_BUS "/drivers/%s/%s", pci->module, pci->address)))
 		return error_set(err, ERR_IO, "%s refuses %s; dmesg may say why", pci->module, pci->address);
-	return code;
+	return 0;
 }
 
 // After a change of the hardware, the address may belong to another device, so the checks are repeated.
@@ -260,8 +258,7 @@ int card_setup_take(const char *root, const char *list, const char *program, str
 {
 	struct nics nics;
 	struct card_report report;
-	if (read_nics(root, list, &nics, err) != 0)
-		return err->code;
+	TRY(read_nics(root, list, &nics, err));
 	for (uint32_t i = 0; i < nics.n; i++) {
 		check_as_taken(&nics, i, program, &report);
 		for (const struct card_line *line = report.lines; line < report.lines + report.n_lines; line++)
@@ -269,27 +266,26 @@ int card_setup_take(const char *root, const char *list, const char *program, str
 				return error_set(err, ERR_NOT_FOUND, "%s", line->text);
 	}
 	(void)mkdir(path_in(&nics, CARD_SETUP_NOTES).text, 0755);
-	int code = reserve_pages(&nics, err);
-	for (uint32_t i = 0; code == 0 && i < nics.n; i++)
+	TRY(reserve_pages(&nics, err));
+	for (uint32_t i = 0; i < nics.n; i++)
 		if (needs_binding(&nics.items[i].pci))
-			code = bind_nic(&nics, &nics.items[i].pci, err);
-	return code;
+			TRY(bind_nic(&nics, &nics.items[i].pci, err));
+	return 0;
 }
 
 int card_setup_return(const char *root, const char *list, struct error *err)
 {
 	struct nics nics;
-	if (read_nics(root, list, &nics, err) != 0)
-		return err->code;
+	TRY(read_nics(root, list, &nics, err));
 	for (const struct card_facts *f = nics.items; f < nics.items + nics.n; f++) {
 		const struct path note = path_in(&nics, CARD_SETUP_NOTES "/%s", f->pci.address);
-		if (exists(note) && f->pci.exists && rebind(&nics, &f->pci, "\n", err) != 0)
-			return err->code;
+		if (path_exists(note) && f->pci.exists)
+			TRY(rebind_nic(&nics, &f->pci, "\n", err));
 		(void)unlink(note.text);
 	}
 	const uint64_t n_pages = card_read_number(pages_file(&nics).text);
-	if (exists(path_in(&nics, PAGES_NOTE)) && n_pages >= N_PAGES && set_pages(&nics, n_pages - N_PAGES, err) != 0)
-		return err->code;
+	if (path_exists(path_in(&nics, PAGES_NOTE)) && n_pages >= N_PAGES)
+		TRY(set_pages(&nics, n_pages - N_PAGES, err));
 	(void)unlink(path_in(&nics, PAGES_NOTE).text);
 	(void)rmdir(path_in(&nics, CARD_SETUP_NOTES).text);
 	return 0;
@@ -300,10 +296,9 @@ bool card_setup_run(const struct program_flag flags[3], const char *program, int
 	struct error err = {};
 	int code = 0;
 	if (flags[0].given != nullptr) {
-		json_t *plan = card_setup_plan("", flags[0].given, program);
+		json_auto_t *plan = card_setup_plan("", flags[0].given, program);
 		(void)json_dumpf(plan, stdout, JSON_INDENT(2));
 		printf("\n");
-		json_decref(plan);
 	} else if (flags[1].given != nullptr) {
 		code = card_setup_take("", flags[1].given, program, &err);
 	} else if (flags[2].given != nullptr) {

@@ -4,12 +4,15 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/dpdk/node_ports.h"
 #include "common/dpdk/uplink/uplink_watch.h"
 #include "common/io/netlink/bond.h"
 #include "common/io/netlink/netlink.h"
 #include "common/io/os/long_work.h"
 #include "common/model/conditions/conditions.h"
+
+SCOPED_PTR_DEFINE(struct failover_watch *, failover_watch_destroy)
 
 enum { TARGET_METRIC = 4096 };
 
@@ -23,7 +26,7 @@ struct failover_watch {
 	struct bond bond; // as of the last look
 };
 
-static void tell(struct failover_watch *w, const char *kind, const char *name, const char *problem)
+static void report_problem(struct failover_watch *w, const char *kind, const char *name, const char *problem)
 {
 	char object[NAME_BYTES];
 	text_format(object, sizeof object, "%s %.*s", kind, (int)strcspn(name, ","), name);
@@ -50,15 +53,14 @@ static void look_at_links(uv_timer_t *timer)
 		char problem[EVENT_CAUSE_BYTES];
 		text_format(problem, sizeof problem, "gets no answer from its gateway %s",
 		            node_config_name_gateway(w->parts.node, &link->gateways[is_ip6], gateway));
-		tell(w, "link", node_link_name(link), is_lost(w, i, is_ip6) ? problem : nullptr);
+		report_problem(w, "link", node_link_name(link), is_lost(w, i, is_ip6) ? problem : nullptr);
 	}
 }
 
 static int watch_links(struct failover_watch *w, struct error *err)
 {
 	struct node_ports *p = w->parts.ports;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < w->parts.node->n_links; i++) {
+	for (uint32_t i = 0; i < w->parts.node->n_links; i++) {
 		const struct uplink_watch_parts port = {
 			.port = &p->link_ports[i],
 			.frames = p->link_frames[i],
@@ -66,16 +68,18 @@ static int watch_links(struct failover_watch *w, struct error *err)
 			.rcu = w->parts.rcu,
 			.tap_mac = &p->uplink.mac,
 		};
-		code = uplink_watch_create(w->timer.loop, port, w->parts.troubles, &w->port_watches[i], err);
+		TRY(uplink_watch_create(w->timer.loop, port, w->parts.troubles, &w->port_watches[i], err));
 	}
 	uv_timer_start(&w->timer, look_at_links, FAILOVER_WATCH_MS, FAILOVER_WATCH_MS);
-	return code;
+	return 0;
 }
 
 // ---- Bonds ----
 
-// The ARP monitor skips a target whose route of link scope names another interface, as the tap's subnet does. So each target gets such a route by
-// the bond. All other lookups take a better one by the tap, whose gateway hides it from the monitor. Adding a route that exists changes nothing.
+// Adds or removes the routes for the targets of the bond's ARP monitor. The monitor skips a target whose route of link
+// scope names another interface, as the tap's subnet does. So each target gets a route of link scope through the bond.
+// All other lookups take a better route through the tap, whose gateway hides that route from the monitor. Adding a
+// route that exists changes nothing.
 static void route_targets(struct failover_watch *w, bool is_wanted)
 {
 	const struct node_config *node = w->parts.node;
@@ -102,8 +106,9 @@ static void route_targets(struct failover_watch *w, bool is_wanted)
 	}
 }
 
-// Sends a gratuitous ARP, from which switches learn the new port. It leaves by the tap, so that it gets the uplink's VLAN tag.
-static void announce(struct failover_watch *w)
+// Sends a gratuitous ARP, from which switches learn the new port. The frame leaves through the tap, so that it gets the
+// uplink's VLAN tag.
+static void send_gratuitous_arp(struct failover_watch *w)
 {
 	const struct ip_prefix *address = node_config_address(w->parts.node, false);
 	const be32 own = address != nullptr ? ip_addr_to_v4(&address->addr) : 0;
@@ -134,13 +139,13 @@ static void look_at_bond(struct failover_watch *w)
 	if (now.relation != BOND_BELOW)
 		return;
 	if (now.active_index != w->bond.active_index || now.aggregator != w->bond.aggregator)
-		announce(w);
+		send_gratuitous_arp(w);
 	if (memcmp(now.targets, w->bond.targets, sizeof now.targets) != 0)
 		route_targets(w, false);
-	tell(w, "bond", now.name, bond_problem(&now));
+	report_problem(w, "bond", now.name, bond_problem(&now));
 	for (uint32_t i = 0; i < w->bond.n_members; i++) { // a new member is evaluated from its second look on
 		const struct bond_member *m = find_member(&now, w->bond.members[i].name);
-		tell(w, "link", w->bond.members[i].name, m != nullptr ? bond_member_problem(&now, m) : nullptr);
+		report_problem(w, "link", w->bond.members[i].name, m != nullptr ? bond_member_problem(&now, m) : nullptr);
 	}
 	w->bond = now;
 	route_targets(w, true);
@@ -162,8 +167,7 @@ static int watch_uplink(struct failover_watch *w, struct error *err)
 	};
 	bond_read(w->parts.node->uplink_interface, &w->bond);
 	if (w->bond.relation == BOND_BELOW && !w->parts.node->uplink_is_shared) { // the machine looks after its own bond
-		if (netlink_open(&w->netlink, err) != 0)
-			return err->code;
+		TRY(netlink_open(&w->netlink, err));
 		w->packet_fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
 		route_targets(w, true);
 		uv_timer_start(&w->timer, on_bond_timer, FAILOVER_WATCH_MS, FAILOVER_WATCH_MS);
@@ -176,20 +180,15 @@ static int watch_uplink(struct failover_watch *w, struct error *err)
 int failover_watch_create(uv_loop_t *loop, const struct uplink_parts *parts, struct failover_watch **ret_watch,
                           struct error *err)
 {
-	struct failover_watch *w = memory_array(1, sizeof *w);
+	SCOPED_PTR(failover_watch_destroy) struct failover_watch *w = memory_array(1, sizeof *w);
 	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	w->parts = *parts;
 	uv_timer_init(loop, &w->timer);
 	w->timer.data = w;
-	int code = parts->ports->links != nullptr ? watch_links(w, err) : watch_uplink(w, err);
-	if (code == 0)
-		code = uplink_check_create(loop, parts, &w->check, err);
-	if (code != 0) {
-		failover_watch_destroy(w);
-		return code;
-	}
-	*ret_watch = w;
+	TRY(parts->ports->links != nullptr ? watch_links(w, err) : watch_uplink(w, err));
+	TRY(uplink_check_create(loop, parts, &w->check, err));
+	*ret_watch = TAKE(w);
 	return 0;
 }
 

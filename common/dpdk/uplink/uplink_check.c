@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/dpdk/node_ports.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/uplink/long_pings.h"
@@ -17,7 +18,7 @@
 
 enum {
 	ASKED_STEP_MS = 200, // while `doctor` waits
-	NEGOTIATION_MS = 3000, // for which a link may be down without a word
+	NEGOTIATION_MS = 3000, // a link may be down for this long before it is reported
 };
 
 static_assert(NODE_LINKS == UPLINKS_MAX, "a status has room for both links");
@@ -69,7 +70,7 @@ static void warn_of_slow_link(const struct checked_link *link, uint64_t down_ms)
 			link->status.name, (unsigned)(down_ms / 1000));
 }
 
-// Returns true if the link is watched for `uplink-down`. The loss of another kind shows as `no-gateway`.
+// Returns true if the link is watched for `uplink-down`. The loss of any other link shows as `no-gateway`.
 static bool is_watched(const struct uplink_status *u)
 {
 	return u->mode == UPLINK_DPDK || u->mode == UPLINK_SHARED;
@@ -107,7 +108,7 @@ static uint32_t read_uplinks(struct uplink_check *c, struct uplink_status *uplin
 	return c->n_links;
 }
 
-// Asking the NICs can take milliseconds, which a brief status does without.
+// Querying the NICs can take milliseconds, so a brief status leaves the uplinks out.
 static void fill_status(struct node_status *status, void *user)
 {
 	struct uplink_check *c = user;
@@ -138,7 +139,7 @@ static void report_proof(struct uplink_check *c, struct uplink_status *u, bool i
 		node_trouble_end(c->parts.troubles, TROUBLE_LONG_FRAMES_LOST, object);
 }
 
-// True: a round is under way.
+// Advances the proofs of one link. Returns true while a round of pings is under way.
 static bool step_link(struct uplink_check *c, struct checked_link *link)
 {
 	const struct mono_time now = mono_from_us(uv_now(c->timer.loop) * 1000);
@@ -184,7 +185,7 @@ static void on_timer(uv_timer_t *timer)
 		periodic_schedule(timer, on_timer, UPLINK_WATCH_MS);
 }
 
-// Requests wait in the socket's backlog until the round has ended, which bounds both them and the pings.
+// Requests wait in the socket's backlog until the round has ended, which limits both the requests and the pings.
 static void on_request(uv_poll_t *handle, int status, int events)
 {
 	struct uplink_check *c = handle->data;
@@ -230,13 +231,10 @@ static void init_link(struct uplink_check *c, uint32_t idx)
 int uplink_check_create(uv_loop_t *loop, const struct uplink_parts *parts, struct uplink_check **ret_check,
                         struct error *err)
 {
-	struct uplink_check *c = memory_array(1, sizeof *c);
+	SCOPED_MEMORY struct uplink_check *c = memory_array(1, sizeof *c);
 	if (c == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (netlink_open(&c->netlink, err) != 0) {
-		memory_free(c);
-		return err->code;
-	}
+	TRY(netlink_open(&c->netlink, err));
 	c->parts = *parts;
 	c->n_links = parts->node->n_links > 1 ? NODE_LINKS : 1;
 	uv_update_time(loop); // it has stood still while DPDK started
@@ -253,7 +251,7 @@ int uplink_check_create(uv_loop_t *loop, const struct uplink_parts *parts, struc
 	}
 	on_timer(&c->timer);
 	*parts->filler = (struct status_filler){ fill_status, c };
-	*ret_check = c;
+	*ret_check = TAKE(c);
 	return 0;
 }
 

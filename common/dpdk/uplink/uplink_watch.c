@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/dpdk/library_log.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/uplink/own_groups.h"
@@ -13,13 +14,15 @@
 #include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
 
+SCOPED_PTR_DEFINE(struct uplink_watch *, uplink_watch_destroy)
+
 struct uplink_watch {
 	struct uplink_watch_parts parts;
 	struct node_troubles *troubles; // NULL: the watch is being destroyed
 	struct netlink *netlink;
 	int groups_fd; // of own_groups_join
 	uv_timer_t timer;
-	uv_async_t asked; // for a reset, by the driver
+	uv_async_t asked; // the driver asks for a reset through this handle
 	uv_work_t reset;
 	uint32_t n_open; // of these three
 	bool needs_reset;
@@ -32,7 +35,7 @@ struct uplink_watch {
 	uint64_t quiet_at_ms; // on the loop's clock, unless more is refused
 };
 
-static void release(struct uplink_watch *w)
+static void release_watch(struct uplink_watch *w)
 {
 	if (--w->n_open > 0)
 		return;
@@ -64,7 +67,7 @@ static void on_reset_done(uv_work_t *work, int status)
 		w->reset_done_ms = uv_now(w->timer.loop);
 		node_trouble_begin(w->troubles, TROUBLE_CARD_RESET, port->name, "the NIC was reset, and serves again");
 	}
-	release(w);
+	release_watch(w);
 }
 
 static void reset_if_due(struct uplink_watch *w)
@@ -96,7 +99,7 @@ static void on_asked(uv_async_t *handle)
 }
 
 // Runs on a thread of the driver, which must not reset the port itself.
-static int on_card_event(uint16_t port, enum rte_eth_event_type event, void *user, void *details)
+static int on_nic_event(uint16_t port, enum rte_eth_event_type event, void *user, void *details)
 {
 	return uv_async_send(&((struct uplink_watch *)user)->asked);
 }
@@ -132,7 +135,8 @@ static void compare_mtus(struct uplink_watch *w)
 		node_trouble_end(w->troubles, TROUBLE_MTU_TOO_SMALL, port->interface);
 }
 
-// Asks the kernel only when it must. A netlink request waits for a lock that any program can hold, and a mux sends no hellos meanwhile.
+// Asks the kernel only when necessary. A netlink request waits for a lock that any program can hold, and a mux sends no
+// hellos meanwhile.
 static void look_at_link(struct uplink_watch *w)
 {
 	const struct dpdk_port *port = w->parts.port;
@@ -166,7 +170,7 @@ static void on_timer(uv_timer_t *timer)
 int uplink_watch_create(uv_loop_t *loop, struct uplink_watch_parts parts, struct node_troubles *troubles,
                         struct uplink_watch **ret_watch, struct error *err)
 {
-	struct uplink_watch *w = memory_array(1, sizeof *w);
+	SCOPED_PTR(uplink_watch_destroy) struct uplink_watch *w = memory_array(1, sizeof *w);
 	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	*w = (struct uplink_watch){ .parts = parts, .troubles = troubles, .n_open = 2, .n_link_dropped = UINT64_MAX };
@@ -174,23 +178,19 @@ int uplink_watch_create(uv_loop_t *loop, struct uplink_watch_parts parts, struct
 	uv_timer_init(loop, &w->timer);
 	uv_async_init(loop, &w->asked, on_asked);
 	w->timer.data = w->asked.data = w->reset.data = w;
-	int code = netlink_open(&w->netlink, err);
-	if (code == 0 && parts.port->driver == DPDK_DEVICE &&
-	    rte_eth_dev_callback_register(parts.port->id, RTE_ETH_EVENT_INTR_RESET, on_card_event, w) != 0)
-		code = error_set(err, ERR_IO, "cannot listen to the events of port %s", parts.port->name);
-	if (code != 0) {
-		uplink_watch_destroy(w);
-		return code;
-	}
+	TRY(netlink_open(&w->netlink, err));
+	if (parts.port->driver == DPDK_DEVICE &&
+	    rte_eth_dev_callback_register(parts.port->id, RTE_ETH_EVENT_INTR_RESET, on_nic_event, w) != 0)
+		return error_set(err, ERR_IO, "cannot listen to the events of port %s", parts.port->name);
 	look_at_link(w);
 	periodic_schedule(&w->timer, on_timer, UPLINK_WATCH_MS);
-	*ret_watch = w;
+	*ret_watch = TAKE(w);
 	return 0;
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-	release(handle->data);
+	release_watch(handle->data);
 }
 
 void uplink_watch_destroy(struct uplink_watch *w)
@@ -198,7 +198,7 @@ void uplink_watch_destroy(struct uplink_watch *w)
 	if (w == nullptr)
 		return;
 	while (w->parts.port->driver == DPDK_DEVICE &&
-	       rte_eth_dev_callback_unregister(w->parts.port->id, RTE_ETH_EVENT_INTR_RESET, on_card_event, w) == -EAGAIN)
+	       rte_eth_dev_callback_unregister(w->parts.port->id, RTE_ETH_EVENT_INTR_RESET, on_nic_event, w) == -EAGAIN)
 		sched_yield(); // the callback is running
 	w->troubles = nullptr;
 	uv_close((uv_handle_t *)&w->timer, on_closed);

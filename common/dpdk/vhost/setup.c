@@ -23,7 +23,7 @@ struct message {
 	uint32_t request;
 	uint32_t flags;
 	uint32_t n_bytes;
-	uint32_t ring_idx; // of SET_VRING_NUM, as the next one
+	uint32_t ring_idx; // this field and the next belong to SET_VRING_NUM
 	uint32_t n_descs;
 };
 
@@ -34,7 +34,7 @@ void vhost_setup_init(struct vhost_setup *s)
 	*s = (struct vhost_setup){ .memory.reserve_used_bytes = &reserve_used_bytes };
 }
 
-// The kernel gives out the lowest free number.
+// Estimates the free descriptors from the number of a new one, since the kernel gives out the lowest free number.
 static bool has_spare_fds(void)
 {
 	struct rlimit limit;
@@ -84,7 +84,8 @@ void vhost_setup_on_handled(struct vhost_setup *s)
 		s->failure = has_spare_fds() ? nullptr : NO_FDS;
 }
 
-// Later in a connection QEMU knows the position, since it asks for it whenever it stops a ring.
+// Recovers a packed ring's position only at its first start. Later in a connection QEMU knows the position, since QEMU
+// asks for it whenever it stops a ring.
 void vhost_setup_on_ring(struct vhost_setup *s, int vid, uint16_t ring_idx)
 {
 	struct rte_vhost_vring ring;
