@@ -4,13 +4,14 @@
 #include <string.h>
 
 #include "common/base/quantity.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
 #include "common/model/value_text.h"
 #include "common/model/vip.h"
 
-#define TYPED_BYTES 256 // what stands in the place of an address may be a name
+#define TYPED_BYTES 256 // a user may have typed a name in the place of an address
 
 // ---- reading ----
 
@@ -31,7 +32,7 @@ static void read_text(struct json_reader *r, const struct field *f, char *buf, s
 		json_reader_string_or(r, f->name, buf, size);
 }
 
-// An empty text would be stored as none.
+// Refuses an empty text, which would be stored like an omitted field.
 static void read_name(struct json_reader *r, const struct field *f, char *to)
 {
 	read_text(r, f, to, f->size);
@@ -94,7 +95,8 @@ static void read_prefix(struct json_reader *r, const struct field *f, struct opt
 		json_reader_fail(r, f->name, "%s", err.text);
 }
 
-// "200-399", or "200" alone. A field without a unit has statuses; a single value may be a number.
+// Reads a range like "200-399", or "200" alone. A single value may be a JSON number. In a field without a unit, the
+// values are HTTP statuses.
 static void read_range(struct json_reader *r, const struct field *f, uint16_t ends[2])
 {
 	char text[NAME_BYTES] = "";
@@ -122,7 +124,14 @@ static void read_range(struct json_reader *r, const struct field *f, uint16_t en
 	ends[1] = (uint16_t)most;
 }
 
-// An address or prefix in a list.
+static int parse_element(const struct field *f, const char *text, void *to, struct error *err)
+{
+	if (f->type == FIELD_ADDRS)
+		return typed_addr_parse(text, to, err);
+	return f->is_lenient ? typed_prefix_parse_any(text, to, err) : typed_prefix_parse(text, to, err);
+}
+
+// Reads one address or prefix of a list.
 static void read_element(struct json_reader *r, const struct field *f, uint32_t i, json_t *element, void *to)
 {
 	char name[32];
@@ -133,9 +142,7 @@ static void read_element(struct json_reader *r, const struct field *f, uint32_t 
 	if (text == nullptr || strlen(text) != json_string_length(element))
 		error_set(&err, ERR_INVALID, "must be a string like \"%s\", got %s", is_addr ? "10.1.1.11" : "198.51.100.0/24",
 		          json_describe(element, got));
-	else if ((is_addr         ? typed_addr_parse(text, to, &err)
-	          : f->is_lenient ? typed_prefix_parse_any(text, to, &err)
-	                          : typed_prefix_parse(text, to, &err)) == 0)
+	else if (parse_element(f, text, to, &err) == 0)
 		return;
 	text_format(name, sizeof name, "%s[%u]", f->name, i);
 	json_reader_fail(r, name, "%s", err.text);
@@ -154,14 +161,13 @@ static void read_object(struct json_reader *parent, const struct field *f, uint3
 	char path[JSON_PATH_BYTES];
 	json_reader_init(&r, object, json_reader_path(parent, f->name, (int)i, path), parent->err);
 	fields_json_read(&r, f->record, to);
-	int code = json_reader_finish(&r);
-	(void)code; // the parent has it, too
+	(void)!json_reader_finish(&r); // the parent shares the error
 }
 
 static void read_list(struct json_reader *r, const struct field *f, void *to)
 {
 	json_t *list = json_reader_array(r, f->name, f->is_required);
-	size_t n = json_array_size(list); // 0 of NULL
+	size_t n = json_array_size(list); // 0 if the list is NULL
 	if (f->type == FIELD_ALLOW &&
 	    json_is_null(json_object_get(r->object, f->name))) // Go writes an empty list like this
 		json_reader_fail(
@@ -236,7 +242,7 @@ static void read_field(struct json_reader *r, const struct field *f, void *objec
 	case FIELD_ADDR: read_addr(r, f, (struct ip_addr *)to); break;
 	case FIELD_PREFIX: read_prefix(r, f, (struct optional_prefix *)to); break;
 	case FIELD_RANGE: read_range(r, f, (uint16_t *)to); break;
-	case FIELD_BLOCK: fields_json_read(r, f->record, to); break; // whose reader this is
+	case FIELD_BLOCK: fields_json_read(r, f->record, to); break; // `r` already reads the block
 	case FIELD_LIST:
 	case FIELD_ADDRS:
 	case FIELD_ALLOW:
@@ -244,7 +250,7 @@ static void read_field(struct json_reader *r, const struct field *f, void *objec
 	case FIELD_ARRAY: (f->record == &label_record ? read_labels : read_list)(r, f, object); break;
 	case FIELD_BYTES:
 	case FIELD_OWN:
-	case FIELD_UNKNOWN: break; // are in no document
+	case FIELD_UNKNOWN: break; // no document has these fields
 	}
 }
 
@@ -255,15 +261,13 @@ struct group {
 	struct json_reader reader;
 };
 
-static void enter(struct json_reader *r, struct group *g, const char *name)
+static void enter_group(struct json_reader *r, struct group *g, const char *name)
 {
 	char path[JSON_PATH_BYTES];
 	if (g->name == name || (g->name != nullptr && name != nullptr && strcmp(g->name, name) == 0))
 		return;
-	if (g->is_there) {
-		int code = json_reader_finish(&g->reader);
-		(void)code; // `r` has it, too
-	}
+	if (g->is_there)
+		(void)!json_reader_finish(&g->reader); // `r` shares the error
 	json_t *object = name != nullptr ? json_reader_object(r, name, false) : nullptr;
 	g->name = name;
 	g->is_there = object != nullptr;
@@ -280,7 +284,7 @@ void fields_json_read(struct json_reader *r, const struct record *record, void *
 		const struct field *f = &record->fields[i];
 		if (f->name == nullptr)
 			continue;
-		enter(r, &g, f->type == FIELD_BLOCK ? f->name : f->group);
+		enter_group(r, &g, f->type == FIELD_BLOCK ? f->name : f->group);
 		if (g.name != nullptr && !g.is_there)
 			continue;
 		struct json_reader *in = g.name != nullptr ? &g.reader : r;
@@ -288,7 +292,7 @@ void fields_json_read(struct json_reader *r, const struct record *record, void *
 			given |= 1ull << i;
 		read_field(in, f, to);
 	}
-	enter(r, &g, nullptr);
+	enter_group(r, &g, nullptr);
 	if (r->err->code == 0 && record->complete != nullptr && record->complete(to, given, r->err) != 0)
 		error_prefix(r->err, "%s", r->path);
 }
@@ -312,7 +316,8 @@ static bool has_ports(const json_t *protocol)
 	return json_number_value(protocol) == IPPROTO_TCP || json_number_value(protocol) == IPPROTO_UDP;
 }
 
-// Terraform writes null for an unset attribute, but so does a template for a misspelt variable. NULL: the null admits nothing more.
+// Describes how a null in this field widens a rule, or returns NULL if it admits nothing more. Terraform writes null
+// for an unset attribute, but so does a template for a misspelt variable.
 static const char *effect_of_null(const struct field *f, const json_t *object)
 {
 	if (f->if_null != nullptr)
@@ -386,7 +391,7 @@ static json_t *make_list(const struct field *f, const void *from)
 {
 	uint32_t n;
 	const char *items = field_items(f, from, &n);
-	json_t *list = json_array();
+	json_auto_t *list = json_array();
 	for (uint32_t i = 0; i < n; i++) {
 		const char *item = items + (size_t)i * f->size;
 		bool is_rule = f->type == FIELD_ALLOW || f->type == FIELD_DENY;
@@ -394,8 +399,7 @@ static json_t *make_list(const struct field *f, const void *from)
 			json_array_append_new(list, make_element(f, item));
 	}
 	if (json_array_size(list) > 0 || f->is_shown || (f->is_required && f->least == 0))
-		return list;
-	json_decref(list);
+		return TAKE(list);
 	return nullptr;
 }
 
@@ -435,7 +439,7 @@ json_t *field_json_make(const struct field *f, const void *from)
 	switch (f->type) {
 	case FIELD_NUMBER: return make_number(f, field_number(f, from));
 	case FIELD_WORD:
-		word = field_word_of(f->words, field_number(f, from)); // NULL: one of a later version
+		word = field_word_of(f->words, field_number(f, from)); // NULL: the value is from a later version
 		if (word == nullptr && field_takes_number(f, field_number(f, from)))
 			return json_integer((json_int_t)field_number(f, from));
 		return word != nullptr && (word->value != f->standard || f->is_shown) ? json_string(word->text) : nullptr;
@@ -462,8 +466,8 @@ json_t *field_json_make(const struct field *f, const void *from)
 	return nullptr;
 }
 
-// The object of this name, which is made where there is none.
-static json_t *within(json_t *document, const char *name)
+// Returns the document's object of this name, and creates the object if it is missing.
+static json_t *ensure_object(json_t *document, const char *name)
 {
 	json_t *object = json_object_get(document, name);
 	if (object == nullptr) {
@@ -480,8 +484,8 @@ void fields_json_put(json_t *document, const struct record *record, const void *
 		const void *at = (const char *)from + f->offset;
 		json_t *value = f->name != nullptr ? field_json_make(f, from) : nullptr;
 		if (value != nullptr)
-			json_object_set_new(f->group != nullptr ? within(document, f->group) : document, f->name, value);
+			json_object_set_new(f->group != nullptr ? ensure_object(document, f->group) : document, f->name, value);
 		else if (f->type == FIELD_BLOCK && fields_are_set(f->record, at))
-			fields_json_put(within(document, f->name), f->record, at);
+			fields_json_put(ensure_object(document, f->name), f->record, at);
 	}
 }

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 
 #define ENCODING_HINT "; save the file as UTF-8"
@@ -46,7 +47,7 @@ int json_text_locate(const char *text, size_t n_read, struct error *err)
 }
 
 // Skips white space, and returns the next byte; 0 at the end.
-static char peek(struct cursor *c)
+static char peek_byte(struct cursor *c)
 {
 	size_t i = c->at;
 	while (i < c->n && (c->text[i] == ' ' || c->text[i] == '\n' || c->text[i] == '\r' || c->text[i] == '\t'))
@@ -55,10 +56,10 @@ static char peek(struct cursor *c)
 	return (char)(i < c->n ? c->text[i] : 0);
 }
 
-static bool consume(struct cursor *c, const char *word)
+static bool consume_word(struct cursor *c, const char *word)
 {
 	const size_t n = strlen(word);
-	if (peek(c) != word[0] || c->n - c->at < n || memcmp(c->text + c->at, word, n) != 0)
+	if (peek_byte(c) != word[0] || c->n - c->at < n || memcmp(c->text + c->at, word, n) != 0)
 		return false;
 	c->at += n;
 	return true;
@@ -108,8 +109,9 @@ static int no_memory(const struct cursor *c)
 	return error_set(c->err, ERR_NO_MEMORY, "out of memory");
 }
 
-// Adds the value at the start of the text to *size, and stops past a limit. It follows only brackets and strings: jansson checks the syntax.
-static void measure(const char *text, size_t n, struct size *size)
+// Adds the size of the value at the start of the text to *size, and stops past a limit. It follows only brackets and
+// strings, since jansson checks the syntax.
+static void measure_value(const char *text, size_t n, struct size *size)
 {
 	const size_t end = n <= DOCUMENT_BYTES_MAX ? n : DOCUMENT_BYTES_MAX + 1;
 	size_t n_values = size->n_values + 1;
@@ -133,51 +135,46 @@ static void measure(const char *text, size_t n, struct size *size)
 	*size = (struct size){ n_values, size->n_bytes + i };
 }
 
-// A missing quote or bracket makes a document look endless. So the start of an oversized one is parsed too, and its syntax error comes first.
+// Parses the value at the cursor. A missing quote or bracket makes a document look endless. So the start of an
+// oversized document is parsed too, and a syntax error there is reported instead of the size.
 static int parse_value(struct cursor *c, struct size *size, json_t **ret_value)
 {
 	json_error_t where;
-	(void)peek(c);
+	(void)peek_byte(c);
 	const size_t n_left = c->n - c->at;
-	measure(c->text + c->at, n_left, size);
+	measure_value(c->text + c->at, n_left, size);
 	const bool fits = size->n_values <= DOCUMENT_VALUES_MAX && size->n_bytes <= DOCUMENT_BYTES_MAX;
-	json_t *value = json_loadb(c->text + c->at, fits || n_left < SAMPLE_BYTES ? n_left : SAMPLE_BYTES,
-	                           JSON_REJECT_DUPLICATES | JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, &where);
+	json_auto_t *value = json_loadb(c->text + c->at, fits || n_left < SAMPLE_BYTES ? n_left : SAMPLE_BYTES,
+	                                JSON_REJECT_DUPLICATES | JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, &where);
 	const size_t n_read = (size_t)where.position;
 	if (value == nullptr && (where.line < 0 || json_error_code(&where) == json_error_out_of_memory))
 		return no_memory(c);
 	if (value == nullptr && (fits || n_read < SAMPLE_BYTES / 2))
 		return fail_syntax(c, c->at + n_read - (n_read > 0), &where);
-	if (!fits) {
-		json_decref(value);
+	if (!fits)
 		return fail_at(c, c->at, ERR_LIMIT,
 		               size->n_values > DOCUMENT_VALUES_MAX ? DOCUMENT_TOO_MANY_VALUES : DOCUMENT_TOO_MANY_BYTES);
-	}
 	c->at += n_read;
-	*ret_value = value;
+	*ret_value = TAKE(value);
 	return 0;
 }
 
 static int check_start(struct cursor *c)
 {
-	return peek(c) == '{' || peek(c) == '[' ? 0 : fail_expected(c, "a JSON object or list");
+	return peek_byte(c) == '{' || peek_byte(c) == '[' ? 0 : fail_expected(c, "a JSON object or list");
 }
 
 int json_text_parse(const char *text, size_t n, json_t **ret_root, struct error *err)
 {
 	struct cursor c = { .text = text, .n = n, .err = err };
-	json_t *root = nullptr;
-	int code = check_start(&c);
-	if (code == 0)
-		code = parse_value(&c, &(struct size){}, &root);
-	(void)peek(&c);
-	if (code == 0 && c.at < n)
-		code = fail_expected(&c, "the end of the file");
-	if (code == 0)
-		*ret_root = root;
-	else
-		json_decref(root);
-	return code;
+	json_auto_t *root = nullptr;
+	TRY(check_start(&c));
+	TRY(parse_value(&c, &(struct size){}, &root));
+	(void)peek_byte(&c);
+	if (c.at < n)
+		return fail_expected(&c, "the end of the file");
+	*ret_root = TAKE(root);
+	return 0;
 }
 
 // ---- streams ----
@@ -190,14 +187,13 @@ static int split_value(struct cursor *c, const char *name, enum place place);
 static int split_list(struct cursor *c, const char *name, enum place place)
 {
 	char element[PATH_BYTES];
-	int code = 0;
-	for (size_t i = 0; code == 0 && !consume(c, "]"); i++) {
-		if (i > 0 && !consume(c, ","))
+	for (size_t i = 0; !consume_word(c, "]"); i++) {
+		if (i > 0 && !consume_word(c, ","))
 			return fail_expected(c, "',' or ']'");
 		text_format(element, sizeof element, "%s[%zu]", name, i);
-		code = split_value(c, element, place);
+		TRY(split_value(c, element, place));
 	}
-	return code;
+	return 0;
 }
 
 static int split_member(struct cursor *c, const char *path, const char *key, struct size *size, json_t *bundle)
@@ -207,39 +203,43 @@ static int split_member(struct cursor *c, const char *path, const char *key, str
 		text_format(text, sizeof text, "duplicate object key \"%.40s\"", key);
 		return fail_at(c, c->at - 1, ERR_INVALID, text);
 	}
-	if (!consume(c, ":"))
+	if (!consume_word(c, ":"))
 		return fail_expected(c, "':'");
 	json_t *value = nullptr;
-	const bool is_split = json_text_is_bundle_list(key) && consume(c, "[");
-	text_format(text, sizeof text, "%s%s", path, key);
-	const int code = is_split ? split_list(c, text, IN_BUNDLE) : parse_value(c, size, &value);
-	return code != 0 || json_object_set_new(bundle, key, is_split ? json_array() : value) == 0 ? code : no_memory(c);
+	if (json_text_is_bundle_list(key) && consume_word(c, "[")) {
+		text_format(text, sizeof text, "%s%s", path, key);
+		TRY(split_list(c, text, IN_BUNDLE));
+		value = json_array();
+	} else {
+		TRY(parse_value(c, size, &value));
+	}
+	return json_object_set_new(bundle, key, value) == 0 ? 0 : no_memory(c);
 }
 
 // The cursor is behind the opening brace.
 static int split_bundle(struct cursor *c, const char *path, json_t *bundle)
 {
 	struct size size = {};
-	int code;
 	do {
-		json_t *key = nullptr;
-		code = peek(c) == '"' ? parse_value(c, &size, &key) : fail_expected(c, "a key in quotes");
-		if (code == 0)
-			code = split_member(c, path, json_string_value(key), &size, bundle);
-		json_decref(key);
-	} while (code == 0 && consume(c, ","));
-	return code != 0 || consume(c, "}") ? code : fail_expected(c, "',' or '}'");
+		json_auto_t *key = nullptr;
+		if (peek_byte(c) != '"')
+			return fail_expected(c, "a key in quotes");
+		TRY(parse_value(c, &size, &key));
+		TRY(split_member(c, path, json_string_value(key), &size, bundle));
+	} while (consume_word(c, ","));
+	return consume_word(c, "}") ? 0 : fail_expected(c, "',' or '}'");
 }
 
 static bool is_at_bundle(struct cursor c)
 {
-	return consume(&c, "{") && (consume(&c, "\"vips\"") || consume(&c, "\"groups\"") || consume(&c, "\"settings\""));
+	return consume_word(&c, "{") &&
+	       (consume_word(&c, "\"vips\"") || consume_word(&c, "\"groups\"") || consume_word(&c, "\"settings\""));
 }
 
 // Stray text behind a document usually means a misplaced brace, which explains more than the document's missing fields.
 static int check_next(struct cursor *c)
 {
-	const char next = peek(c);
+	const char next = peek_byte(c);
 	return c->at == c->n || next == '{' || next == '[' ? 0
 	                                                   : fail_expected(c, "another document or the end of the file");
 }
@@ -247,35 +247,32 @@ static int check_next(struct cursor *c)
 static int split_value(struct cursor *c, const char *name, enum place place)
 {
 	char path[PATH_BYTES];
-	json_t *root = nullptr;
-	int code;
+	json_auto_t *root = nullptr;
 	text_format(path, sizeof path, "%s%s", name, name[0] != '\0' ? "." : "");
-	if (place == IN_STREAM && consume(c, "[")) {
+	if (place == IN_STREAM && consume_word(c, "[")) {
 		root = json_array();
-		code = split_list(c, name, IN_LIST);
-	} else if (place != IN_BUNDLE && is_at_bundle(*c) && consume(c, "{")) {
+		TRY(split_list(c, name, IN_LIST));
+	} else if (place != IN_BUNDLE && is_at_bundle(*c) && consume_word(c, "{")) {
 		root = json_object();
-		code = split_bundle(c, path, root);
+		TRY(split_bundle(c, path, root));
 	} else {
-		code = parse_value(c, &(struct size){}, &root);
+		TRY(parse_value(c, &(struct size){}, &root));
 	}
-	if (code == 0 && place == IN_STREAM)
-		code = check_next(c);
-	if (code == 0)
-		code = root != nullptr ? c->take(&(struct document_part){ root, path, place == IN_BUNDLE }, c->user, c->err)
-		                       : no_memory(c);
-	json_decref(root);
-	return code;
+	if (place == IN_STREAM)
+		TRY(check_next(c));
+	if (root == nullptr)
+		return no_memory(c);
+	return c->take(&(struct document_part){ root, path, place == IN_BUNDLE }, c->user, c->err);
 }
 
 int json_text_split(const char *text, size_t n, document_part_fn take, void *user, struct error *err)
 {
 	struct cursor c = { .text = text, .n = n, .take = take, .user = user, .err = err };
 	char name[PATH_BYTES] = "";
-	int code = check_start(&c);
-	for (size_t i = 1; code == 0 && c.at < n; i++) {
-		code = split_value(&c, name, IN_STREAM);
+	TRY(check_start(&c));
+	for (size_t i = 1; c.at < n; i++) {
+		TRY(split_value(&c, name, IN_STREAM));
 		text_format(name, sizeof name, "[%zu]", i);
 	}
-	return code;
+	return 0;
 }

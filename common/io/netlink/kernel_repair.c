@@ -9,6 +9,7 @@
 #include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/log.h"
+#include "common/io/os/scoped.h"
 #include "common/packet/martian.h"
 
 #define PREFIX_METRIC6 256 // IP6_RT_PRIO_ADDRCONF
@@ -20,10 +21,10 @@ struct repair {
 	struct netlink_link link;
 	uint32_t repaired;
 	int code; // of the first failure
-	struct error *err; // NULL after it
+	struct error *err; // NULL after the first failure
 };
 
-static void note(struct repair *r, uint32_t repaired, int code)
+static void note_outcome(struct repair *r, uint32_t repaired, int code)
 {
 	if (code == 0) {
 		r->repaired |= repaired;
@@ -39,14 +40,14 @@ static void repair_settings(struct repair *r)
 {
 	const struct link_claim *c = r->claim;
 	if (c->mtu != 0 && r->link.mtu != c->mtu)
-		note(r, REPAIRED_LINK, netlink_set_mtu(r->nl, c->index, c->mtu, r->err));
+		note_outcome(r, REPAIRED_LINK, netlink_set_mtu(r->nl, c->index, c->mtu, r->err));
 	if (c->mtu != 0 && memcmp(r->link.mac, c->mac, sizeof c->mac) != 0)
-		note(r, REPAIRED_LINK, netlink_set_mac(r->nl, c->index, c->mac, r->err));
+		note_outcome(r, REPAIRED_LINK, netlink_set_mac(r->nl, c->index, c->mac, r->err));
 	if ((r->link.flags & c->flag_mask) != c->flags)
-		note(r, REPAIRED_LINK, netlink_set_flags(r->nl, c->index, c->flags, c->flag_mask, r->err));
+		note_outcome(r, REPAIRED_LINK, netlink_set_flags(r->nl, c->index, c->flags, c->flag_mask, r->err));
 }
 
-// Linux applies the higher of the two values, and 1 is the strict one.
+// Linux applies the higher of the values for "all" and for the interface, and 1 means strict.
 bool kernel_has_strict_rp_filter(const char *interface)
 {
 	const long all = netlink_read_sysctl("ipv4", "all", "rp_filter");
@@ -84,7 +85,7 @@ bool kernel_program_has_name(uint32_t id, const char *name)
 {
 	struct bpf_prog_info info;
 	union bpf_attr attr;
-	const int fd = open_program(id);
+	SCOPED_FD const int fd = open_program(id);
 	if (fd < 0)
 		return false;
 	memset(&info, 0, sizeof info);
@@ -93,7 +94,6 @@ bool kernel_program_has_name(uint32_t id, const char *name)
 	attr.info.info_len = sizeof info;
 	attr.info.info = (uintptr_t)&info;
 	(void)syscall(SYS_bpf, BPF_OBJ_GET_INFO_BY_FD, &attr, sizeof attr);
-	close(fd);
 	return strcmp(info.name, name) == 0;
 }
 
@@ -107,15 +107,15 @@ static void repair_filters(struct repair *r)
 {
 	const struct link_claim *c = r->claim;
 	if (c->drops_received && !netlink_has_filter(r->nl, c->index, false))
-		note(r, REPAIRED_FILTERS, netlink_drop_received(r->nl, c->index, true, r->err));
+		note_outcome(r, REPAIRED_FILTERS, netlink_drop_received(r->nl, c->index, true, r->err));
 	if (c->egress_fd >= 0 && !netlink_has_filter(r->nl, c->index, true))
-		note(r, REPAIRED_FILTERS, netlink_put_egress_program(r->nl, c->index, c->egress_fd, r->err));
+		note_outcome(r, REPAIRED_FILTERS, netlink_put_egress_program(r->nl, c->index, c->egress_fd, r->err));
 	if (c->xdp_fd < 0 || r->link.xdp.id == c->xdp.id)
 		return;
 	if (is_dispatcher(c->xdp.id) && is_dispatcher(r->link.xdp.id))
 		kernel_repair_keep_xdp(c->name);
 	else
-		note(r, REPAIRED_XDP, netlink_put_xdp(r->nl, c->index, c->xdp_fd, c->xdp.is_generic, r->err));
+		note_outcome(r, REPAIRED_XDP, netlink_put_xdp(r->nl, c->index, c->xdp_fd, c->xdp.is_generic, r->err));
 }
 
 // ---- addresses ----
@@ -142,7 +142,7 @@ static void repair_addresses(struct repair *r, const struct ip_prefix *wanted, u
 	struct ip_prefix present[PRESENT_ADDRS_MAX];
 	uint32_t n = PRESENT_ADDRS_MAX;
 	const int code = netlink_list_addrs(r->nl, index, present, &n, r->err);
-	note(r, 0, code);
+	note_outcome(r, 0, code);
 	if (code != 0)
 		return;
 	// The kernel makes this address only when the link comes up. Neighbor Discovery and BGP need it.
@@ -153,17 +153,17 @@ static void repair_addresses(struct repair *r, const struct ip_prefix *wanted, u
 	for (uint32_t i = 0; i < n_wanted; i++)
 		restarts |= ip_addr_is_v4(&wanted[i].addr) && wanted[i].bits < 32 && !is_among(&wanted[i], present, n);
 	if (restarts)
-		note(r, 0, netlink_set_up(r->nl, index, false, r->err));
+		note_outcome(r, 0, netlink_set_up(r->nl, index, false, r->err));
 	for (uint32_t i = 0; i < n_wanted; i++)
 		if (ip_addr_is_v4(&wanted[i].addr) && !is_among(&wanted[i], present, n))
-			note(r, REPAIRED_ADDRESSES, netlink_add_addr(r->nl, index, &wanted[i], r->err));
+			note_outcome(r, REPAIRED_ADDRESSES, netlink_add_addr(r->nl, index, &wanted[i], r->err));
 	if (restarts)
-		note(r, 0, netlink_set_up(r->nl, index, true, r->err));
+		note_outcome(r, 0, netlink_set_up(r->nl, index, true, r->err));
 	for (uint32_t i = 0; i < n_wanted; i++) {
 		if (ip_addr_is_v4(&wanted[i].addr) || (!restarts && is_among(&wanted[i], present, n)))
 			continue;
 		netlink_write_sysctl("ipv6", r->link.name, "disable_ipv6", "0");
-		note(r, REPAIRED_ADDRESSES, netlink_add_addr(r->nl, index, &wanted[i], r->err));
+		note_outcome(r, REPAIRED_ADDRESSES, netlink_add_addr(r->nl, index, &wanted[i], r->err));
 	}
 }
 
@@ -173,17 +173,18 @@ static void repair_route(struct repair *r, const struct netlink_route *route)
 {
 	bool is_added = false;
 	const int code = netlink_ensure_route(r->nl, route, &is_added, r->err);
-	note(r, is_added ? REPAIRED_ROUTES : 0, code);
+	note_outcome(r, is_added ? REPAIRED_ROUTES : 0, code);
 }
 
 static void repair_policy(struct repair *r, const struct netlink_policy *policy)
 {
 	bool is_added = false;
 	const int code = netlink_ensure_policy(r->nl, policy, &is_added, r->err);
-	note(r, is_added ? REPAIRED_ROUTES : 0, code);
+	note_outcome(r, is_added ? REPAIRED_ROUTES : 0, code);
 }
 
-// The kernel makes these with an address, and not again after a flush.
+// Restores the routes that the kernel creates along with an address. The kernel does not create them again after a
+// flush.
 static void repair_routes_of_address(struct repair *r, const struct ip_prefix *addr)
 {
 	const bool is_ip4 = ip_addr_is_v4(&addr->addr);

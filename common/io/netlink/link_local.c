@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/log.h"
 #include "common/io/netlink/netlink.h"
@@ -20,7 +21,8 @@ static struct ip_addr address_of(uint8_t subnet, enum link_local_use use)
 	return (struct ip_addr){ { [10] = 0xff, 0xff, 169, 254, subnet, (uint8_t)use } };
 }
 
-// No interface has the gateway of Calico's pods, since the node answers for it by proxy ARP.
+// Recognizes Calico by its interfaces. None of them has the gateway address of Calico's pods, since the node answers
+// for that address by proxy ARP.
 static bool is_of_calico(const struct ifaddrs *a)
 {
 	const struct sockaddr_ll *link = (const void *)a->ifa_addr;
@@ -37,7 +39,7 @@ static bool uses_address(const struct ifaddrs *a, enum link_local_use use)
 	return a->ifa_addr->sa_family == AF_INET && ip4->sin_addr.s_addr == ip_addr_to_v4(&usual);
 }
 
-// What cannot be read is empty.
+// The machine's interfaces and routes. A list that cannot be read stays empty.
 struct network {
 	struct ifaddrs *interfaces;
 	struct netlink_route *routes;
@@ -61,7 +63,7 @@ static void free_network(struct network *n)
 	memory_free(n->routes);
 }
 
-// A route for all of 169.254.0.0/16 says nothing about its addresses, but a smaller one was planned by somebody.
+// A route for all of 169.254.0.0/16 says nothing about its addresses, but somebody has planned a narrower route.
 static bool leads_to(const struct netlink_route *r, enum link_local_use use)
 {
 	const struct ip_addr usual = address_of(USUAL, use);
@@ -69,7 +71,8 @@ static bool leads_to(const struct netlink_route *r, enum link_local_use use)
 	       (r->dst.bits > 16 && ip_prefix_contains(&r->dst, &usual));
 }
 
-// Writes the interface of the other software into IF_NAMESIZE bytes.
+// Returns true if other software uses the usual address. Then writes that software's interface to ret_interface, which
+// has IF_NAMESIZE bytes.
 static bool find_user(const struct network *n, enum link_local_use use, const char *own, char *ret_interface)
 {
 	for (const struct ifaddrs *a = n->interfaces; a != nullptr; a = a->ifa_next)
@@ -99,9 +102,8 @@ static void remove_usual_route(enum link_local_use use, const char *interface)
 struct ip_addr link_local_choose(enum link_local_use use, const char *interface)
 {
 	char user[IF_NAMESIZE];
-	struct network network = read_network();
+	SCOPED(free_network) struct network network = read_network();
 	const bool is_used = find_user(&network, use, interface, user);
-	free_network(&network);
 	holders[use] = is_used ? nullptr : interface;
 	if (!is_used)
 		return address_of(USUAL, use);
@@ -120,7 +122,7 @@ bool link_local_may_collide(void)
 bool link_local_collides(void)
 {
 	char user[IF_NAMESIZE];
-	struct network network = read_network();
+	SCOPED(free_network) struct network network = read_network();
 	bool collides = false;
 	for (enum link_local_use use = LINK_LOCAL_PROBES; use < LINK_LOCAL_END; use++) {
 		if (holders[use] == nullptr || !find_user(&network, use, holders[use], user))
@@ -132,6 +134,5 @@ bool link_local_collides(void)
 		holders[use] = nullptr;
 		collides = true;
 	}
-	free_network(&network);
 	return collides;
 }

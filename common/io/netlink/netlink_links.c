@@ -11,13 +11,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <unistd.h>
 
 #include "common/base/text.h"
 #include "common/io/netlink/kernel_claims.h"
 #include "common/io/os/log.h"
 #include "common/io/netlink/netlink.h"
 #include "common/io/netlink/netlink_request.h"
+#include "common/io/os/scoped.h"
 
 static bool is_kind(const struct nlattr *attr, const char *kind)
 {
@@ -259,12 +259,10 @@ long netlink_read_sysctl(const char *family, const char *interface, const char *
 	char path[PATH_MAX];
 	char text[24] = "";
 	format_sysctl_path(family, interface, name, path);
-	FILE *f = fopen(path, "re");
-	if (f == nullptr)
+	SCOPED_PTR(fclose) FILE *f = fopen(path, "re");
+	if (f == nullptr || fgets(text, sizeof text, f) == nullptr)
 		return 0;
-	const bool is_read = fgets(text, sizeof text, f) != nullptr;
-	fclose(f);
-	return is_read ? strtol(text, nullptr, 10) : 0;
+	return strtol(text, nullptr, 10);
 }
 
 void netlink_write_sysctl(const char *family, const char *interface, const char *name, const char *value)
@@ -286,22 +284,14 @@ int netlink_create_tun(struct netlink *nl, const char *name, int *ret_fd, uint32
 	if (strlen(name) >= sizeof request.ifr_name)
 		return error_set(err, ERR_INVALID, "\"%.60s\" is too long for the name of an interface", name);
 	memcpy(request.ifr_name, name, strlen(name) + 1);
-	int fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC | O_NONBLOCK);
+	SCOPED_FD int fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC | O_NONBLOCK);
 	if (fd < 0)
 		return netlink_fail(err, "/dev/net/tun", errno);
-	if (ioctl(fd, TUNSETIFF, &request) != 0) {
-		int cause = errno;
-		close(fd);
-		return error_set(err, ERR_IO, "cannot create the tun device \"%s\": %s", name, strerror(cause));
-	}
-	int code = netlink_get_link(nl, name, &link, err);
-	if (code == 0)
-		code = netlink_set_up(nl, link.index, true, err);
-	if (code != 0) {
-		close(fd);
-		return code;
-	}
-	*ret_fd = fd;
+	if (ioctl(fd, TUNSETIFF, &request) != 0)
+		return error_set(err, ERR_IO, "cannot create the tun device \"%s\": %s", name, strerror(errno));
+	TRY(netlink_get_link(nl, name, &link, err));
+	TRY(netlink_set_up(nl, link.index, true, err));
+	*ret_fd = fd_take(&fd);
 	*ret_link_index = link.index;
 	return 0;
 }

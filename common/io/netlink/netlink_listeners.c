@@ -7,10 +7,13 @@
 #include <linux/sock_diag.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/io/netlink/netlink.h"
 #include "common/io/netlink/netlink_request.h"
 
-// Of both families. `states` has a bit for each. Returns as netlink_transact does.
+SCOPED_PTR_DEFINE(struct netlink *, netlink_close)
+
+// Dumps the sockets of both address families. `states` has a bit for each TCP state that is wanted. Returns an errno.
 static int dump_sockets(struct netlink *nl, uint8_t protocol, uint32_t states, mnl_cb_t on_item, void *user)
 {
 	int cause = 0;
@@ -43,7 +46,8 @@ struct listing {
 	uint8_t protocol;
 };
 
-// The workers of one service often have a socket each, and these come in a row.
+// Adds a listener unless a recent entry covers it. The workers of one service often have a socket each, and the kernel
+// lists these in a row.
 static void add_listener(struct listing *l, struct ip_addr addr, uint16_t port)
 {
 	const struct listener socket = { addr, port, l->protocol };
@@ -81,16 +85,14 @@ static int on_socket(const struct nlmsghdr *nlh, void *listing)
 
 int netlink_list_listeners(struct listeners *ret_listeners, struct error *err)
 {
-	struct netlink *nl;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
 	struct listing listing = { .all = ret_listeners, .protocol = IPPROTO_TCP };
 	*ret_listeners = (struct listeners){};
-	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, err) != 0)
-		return err->code;
+	TRY(netlink_open_bus(NETLINK_SOCK_DIAG, &nl, err));
 	int cause = dump_sockets(nl, IPPROTO_TCP, 1u << TCP_LISTEN, on_socket, &listing);
 	listing.protocol = IPPROTO_UDP;
 	if (cause == 0)
 		cause = dump_sockets(nl, IPPROTO_UDP, 1u << TCP_CLOSE, on_socket, &listing);
-	netlink_close(nl);
 	if (listing.is_out_of_memory)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	return cause == 0 ? 0 : netlink_fail(err, "listing the listening sockets", cause);
@@ -118,11 +120,10 @@ static int on_port_user(const struct nlmsghdr *nlh, void *users)
 bool netlink_is_udp_port_shared(uint16_t port, bool is_ip6)
 {
 	struct port_users users = { .port = port };
-	struct netlink *nl;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
 	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, nullptr) != 0)
 		return false;
 	(void)dump_sockets(nl, IPPROTO_UDP, 1u << TCP_CLOSE, on_port_user, &users);
-	netlink_close(nl);
 	return users.n[is_ip6] > 1 && users.has_wildcard[is_ip6];
 }
 
@@ -154,12 +155,10 @@ int netlink_list_unacknowledged(struct tcp_sockets *ret_sockets, struct error *e
 {
 	const uint32_t states = 1u << TCP_SYN_RECV | 1u << TCP_FIN_WAIT1 | 1u << TCP_CLOSING | 1u << TCP_LAST_ACK;
 	struct connection_listing listing = { .all = ret_sockets };
-	struct netlink *nl;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
 	*ret_sockets = (struct tcp_sockets){};
-	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, err) != 0)
-		return err->code;
+	TRY(netlink_open_bus(NETLINK_SOCK_DIAG, &nl, err));
 	const int cause = dump_sockets(nl, IPPROTO_TCP, states, on_connection, &listing);
-	netlink_close(nl);
 	if (listing.is_out_of_memory)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	return cause == 0 ? 0 : netlink_fail(err, "listing the connections", cause);

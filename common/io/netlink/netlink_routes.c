@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/netlink/kernel_claims.h"
 #include "common/io/os/long_work.h"
@@ -52,10 +53,9 @@ int netlink_change_addr(struct netlink *nl, uint32_t link_index, const struct ip
 
 int netlink_add_addr(struct netlink *nl, uint32_t link_index, const struct ip_prefix *addr, struct error *err)
 {
-	const int code = netlink_change_addr(nl, link_index, addr, true, err);
-	if (code == 0)
-		kernel_claim_addr(link_index, addr);
-	return code;
+	TRY(netlink_change_addr(nl, link_index, addr, true, err));
+	kernel_claim_addr(link_index, addr);
+	return 0;
 }
 
 static struct nlmsghdr *put_route(struct netlink *nl, void *buf, const struct netlink_route *route, bool is_removal)
@@ -111,10 +111,9 @@ static int fail_route(const struct netlink_route *route, bool is_removal, int ca
 
 int netlink_add_route(struct netlink *nl, const struct netlink_route *route, struct error *err)
 {
-	const int code = netlink_change_routes(nl, route, 1, nullptr, 0, err);
-	if (code == 0)
-		kernel_claim_route(route);
-	return code;
+	TRY(netlink_change_routes(nl, route, 1, nullptr, 0, err));
+	kernel_claim_route(route);
+	return 0;
 }
 
 int netlink_ensure_route(struct netlink *nl, const struct netlink_route *route, bool *ret_is_added, struct error *err)
@@ -128,7 +127,7 @@ int netlink_ensure_route(struct netlink *nl, const struct netlink_route *route, 
 	return cause == 0 || cause == EEXIST ? 0 : fail_route(route, false, cause, err);
 }
 
-// Reads the acknowledgements of requests first_seq to first_seq + n - 1, which are of `routes` in that order.
+// Reads the acknowledgements of requests first_seq to first_seq + n - 1, which belong to `routes` in that order.
 static int read_acks(struct netlink *nl, const struct netlink_route *routes, uint32_t n, bool is_removal,
                      uint32_t first_seq, struct error *err)
 {
@@ -322,12 +321,12 @@ int netlink_list_routes(struct netlink *nl, uint32_t table, uint8_t protocol, st
 	int cause = list_family(nl, AF_INET, &l);
 	if (cause == 0)
 		cause = list_family(nl, AF_INET6, &l);
-	if (cause != 0 || l.out_of_memory) {
-		memory_free(l.routes);
-		return cause != 0 ? netlink_fail(err, "listing routes", cause)
-		                  : error_set(err, ERR_NO_MEMORY, "listing routes: no memory");
-	}
-	*ret_routes = l.routes;
+	SCOPED_MEMORY struct netlink_route *routes = l.routes;
+	if (cause != 0)
+		return netlink_fail(err, "listing routes", cause);
+	if (l.out_of_memory)
+		return error_set(err, ERR_NO_MEMORY, "listing routes: no memory");
+	*ret_routes = TAKE(routes);
 	*ret_n = l.n;
 	return 0;
 }
@@ -364,7 +363,8 @@ struct own_addr {
 	struct ip_addr addr; // the first that others can use; unspecified: none yet
 };
 
-// With a far end (`ip addr add A peer B`) IFA_ADDRESS is that; both are the same without one, and of IPv6 IFA_LOCAL is missing then.
+// Reads an interface's own address. If the address has a peer (`ip addr add A peer B`), IFA_ADDRESS is that peer.
+// Otherwise it equals IFA_LOCAL, which IPv6 then omits.
 static int on_addr_attr(const struct nlattr *attr, void *data)
 {
 	struct ip_addr *addr = data;
@@ -473,12 +473,12 @@ int netlink_list_machine_addrs(struct netlink *nl, struct netlink_addr **ret_add
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, RTM_GETADDR, NLM_F_DUMP);
 	mnl_nlmsg_put_extra_header(nlh, sizeof(struct ifaddrmsg));
 	const int cause = netlink_dump_selected(nl, nlh, on_machine_addr, &l);
-	if (cause != 0 || l.is_incomplete) {
-		memory_free(l.items);
-		return cause != 0 ? netlink_fail(err, "listing addresses", cause)
-		                  : error_set(err, ERR_NO_MEMORY, "out of memory");
-	}
-	*ret_addrs = l.items;
+	SCOPED_MEMORY struct netlink_addr *addrs = l.items;
+	if (cause != 0)
+		return netlink_fail(err, "listing addresses", cause);
+	if (l.is_incomplete)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	*ret_addrs = TAKE(addrs);
 	*ret_n = l.n;
 	return 0;
 }

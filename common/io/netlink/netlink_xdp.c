@@ -7,10 +7,13 @@
 #include <net/if.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/io/netlink/netlink_attrs.h"
 #include "common/io/netlink/netlink_request.h"
 #include "common/io/os/long_work.h"
 #include "common/packet/mtu.h"
+
+SCOPED_PTR_DEFINE(struct netlink *, netlink_close)
 
 enum { RESTORED_LINKS_MAX = 256 };
 
@@ -50,7 +53,7 @@ static struct nlmsghdr *begin_link_request(struct netlink *nl, void *buf, uint16
 
 // ---- Attaching ----
 
-// As netlink_transact, and copies the kernel's sentence about a failure.
+// Works like netlink_transact, and also copies the kernel's message about a failure.
 static int transact_with_message(struct netlink *nl, const struct nlmsghdr *request, struct wanted_attr *message)
 {
 	alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES];
@@ -71,9 +74,8 @@ int netlink_attach_xdp(uint32_t link_index, int program_fd, bool replaces, struc
 	char buf[NETLINK_REQUEST_BYTES];
 	char text[128] = "";
 	struct wanted_attr message = { sizeof(struct nlmsgerr), NLMSGERR_ATTR_MSG, text, sizeof text - 1 };
-	struct netlink *nl;
-	if (netlink_open(&nl, err) != 0)
-		return err->code;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
+	TRY(netlink_open(&nl, err));
 	struct nlmsghdr *nlh = begin_link_request(nl, buf, RTM_SETLINK, link_index);
 	struct nlattr *xdp = mnl_attr_nest_start(nlh, IFLA_XDP);
 	mnl_attr_put_u32(nlh, IFLA_XDP_FD, (uint32_t)program_fd);
@@ -82,14 +84,13 @@ int netlink_attach_xdp(uint32_t link_index, int program_fd, bool replaces, struc
 	long_work_begin();
 	const int cause = transact_with_message(nl, nlh, &message);
 	long_work_end();
-	netlink_close(nl);
 	if (cause == 0)
 		return 0;
 	return error_set(err, ERR_IO, "%s", text[0] != '\0' ? text : strerror(cause));
 }
 
-// Detaches the link's program at a lower MTU, and restores that. Linux lowers the MTUs of VLANs along with their
-// link's, but never raises them.
+// Detaches the link's program at a lower MTU, and then restores the MTUs. Linux lowers the MTUs of VLANs along with
+// their link's, but never raises them.
 static int detach_at_lower_mtu(struct netlink *nl, const struct netlink_link *link, struct error *err)
 {
 	struct netlink_link others[RESTORED_LINKS_MAX];
@@ -133,19 +134,18 @@ bool netlink_sends_xdp(uint32_t link_index)
 	char buf[NETLINK_REQUEST_BYTES];
 	uint16_t family = 0;
 	uint64_t features = 0;
-	struct netlink *nl;
+	SCOPED_PTR(netlink_close) struct netlink *nl = nullptr;
 	if (netlink_open_bus(NETLINK_GENERIC, &nl, nullptr) != 0)
 		return false;
 	struct wanted_attr wanted = { GENL_HDRLEN, CTRL_ATTR_FAMILY_ID, &family, sizeof family };
 	struct nlmsghdr *nlh = begin_generic_request(nl, buf, GENL_ID_CTRL, CTRL_CMD_GETFAMILY);
 	mnl_attr_put_strz(nlh, CTRL_ATTR_FAMILY_NAME, "netdev");
-	if (netlink_transact(nl, nlh, on_answer, &wanted) == 0) {
-		wanted = (struct wanted_attr){ GENL_HDRLEN, NETDEV_XDP_FEATURES, &features, sizeof features };
-		nlh = begin_generic_request(nl, buf, family, NETDEV_GET);
-		mnl_attr_put_u32(nlh, NETDEV_IFINDEX, link_index);
-		(void)netlink_transact(nl, nlh, on_answer, &wanted);
-	}
-	netlink_close(nl);
+	if (netlink_transact(nl, nlh, on_answer, &wanted) != 0)
+		return false;
+	wanted = (struct wanted_attr){ GENL_HDRLEN, NETDEV_XDP_FEATURES, &features, sizeof features };
+	nlh = begin_generic_request(nl, buf, family, NETDEV_GET);
+	mnl_attr_put_u32(nlh, NETDEV_IFINDEX, link_index);
+	(void)netlink_transact(nl, nlh, on_answer, &wanted);
 	return (features & NETDEV_NDO_XMIT) != 0;
 }
 
