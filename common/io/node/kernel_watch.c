@@ -19,7 +19,7 @@
 #define OBJECT "kernel"
 #define LINKS_PER_ITERATION 32
 
-// One round over all that needs a check.
+// One round over everything that needs a check.
 struct pass {
 	uint32_t cursor; // among the claimed links
 	uint64_t cpu_us;
@@ -52,7 +52,7 @@ struct kernel_watch {
 
 // ---- reporting ----
 
-// The change may have cut the node off. The trouble lasts until a leader can have heard of it.
+// The change may have cut the node off, so the trouble lasts until a leader can have heard of it.
 static void on_trouble_end(uv_timer_t *timer)
 {
 	const struct kernel_watch *w = timer->data;
@@ -77,8 +77,9 @@ static void report_repair(struct kernel_watch *w)
 
 // ---- checking ----
 
-// Names the first kind only: a link takes its addresses with it, and they take their routes.
-static void note(struct pass *p, const char *place, uint32_t repaired, const struct error *err)
+// Records the outcome of a check. Only the first kind of repair is named, since a link takes its addresses with it, and
+// they take their routes.
+static void note_check(struct pass *p, const char *place, uint32_t repaired, const struct error *err)
 {
 	static const char *const kinds[] = { "link settings", "addresses", "routes", "tc filters", "XDP program" };
 	if (repaired != 0 && p->n_repaired++ == 0)
@@ -96,7 +97,7 @@ static void check_link(struct kernel_watch *w, struct link_claim *claim)
 	const int code = kernel_repair_link(w->requests, claim, &repaired, &err);
 	claim->needs_check = code != 0;
 	if (code != ERR_NOT_FOUND) {
-		note(&w->pass, claim->name, repaired, &err);
+		note_check(&w->pass, claim->name, repaired, &err);
 		return;
 	}
 	if (claim->index == w->tap_index) {
@@ -115,7 +116,7 @@ static void check_routes(struct kernel_watch *w)
 	const uint32_t n_changes = w->parts.routes->n_changes;
 	w->routes_need_check = w->parts.restore_routes(w->parts.user, &err) != 0;
 	text_format(place, sizeof place, "table %u", w->parts.routes->table);
-	note(&w->pass, place, w->parts.routes->n_changes != n_changes ? REPAIRED_ROUTES : 0, &err);
+	note_check(&w->pass, place, w->parts.routes->n_changes != n_changes ? REPAIRED_ROUTES : 0, &err);
 }
 
 static void check_shared_uplink(struct kernel_watch *w)
@@ -123,10 +124,10 @@ static void check_shared_uplink(struct kernel_watch *w)
 	struct error err = {};
 	uint32_t repaired = 0;
 	w->uplink_needs_check = w->parts.restore_uplink(w->parts.shared_uplink, &repaired, &err) != 0;
-	note(&w->pass, "the shared uplink", repaired, &err);
+	note_check(&w->pass, "the shared uplink", repaired, &err);
 }
 
-// True: the pass is complete.
+// Checks the next few links, and after the last link everything else. Returns true if the pass is complete.
 static bool check_slice(struct kernel_watch *w)
 {
 	struct kernel_claims *all = kernel_claims_get();
@@ -148,7 +149,7 @@ static bool check_slice(struct kernel_watch *w)
 	return true;
 }
 
-static void schedule(struct kernel_watch *w);
+static void schedule_pass(struct kernel_watch *w);
 
 static void end_pass(struct kernel_watch *w)
 {
@@ -164,7 +165,7 @@ static void end_pass(struct kernel_watch *w)
 	else
 		node_trouble_end(w->parts.troubles, TROUBLE_NETWORK_BROKEN, OBJECT);
 	if (has_failed || p->has_changed)
-		schedule(w);
+		schedule_pass(w);
 }
 
 static void on_slice(uv_idle_t *idle)
@@ -186,7 +187,7 @@ static void on_due(uv_timer_t *timer)
 	uv_idle_start(&w->slices, on_slice);
 }
 
-static void schedule(struct kernel_watch *w)
+static void schedule_pass(struct kernel_watch *w)
 {
 	if (uv_is_active((uv_handle_t *)&w->slices))
 		w->pass.has_changed = true;
@@ -196,7 +197,8 @@ static void schedule(struct kernel_watch *w)
 
 // ---- listening ----
 
-// True: the routes need a check. IPv4 routes go without a notification when their link goes down, or loses its last address.
+// Returns true if the watched routes need a check. IPv4 routes vanish without a notification when their link goes down,
+// or loses its last address.
 static bool follow_routes(struct watched_routes *r, const struct netlink_notice *n)
 {
 	if (n->link_index != r->link_index)
@@ -213,7 +215,7 @@ static void mark_link(struct kernel_watch *w, struct link_claim *claim)
 	if (claim == nullptr)
 		return;
 	claim->needs_check = true;
-	schedule(w);
+	schedule_pass(w);
 }
 
 // Each check rewrites the routes of the machine's port, so only their removal can be a real change.
@@ -239,21 +241,21 @@ static void on_notice(const struct netlink_notice *n, void *user)
 	if (n->table == 0 || n->link_index == w->tap_index)
 		mark_link(w, kernel_claims_lookup(n->link_index));
 	if (n->kind == NOTICE_LINK_DOWN || (n->kind == NOTICE_ROUTE_GONE && n->table == NETLINK_TABLE_MAIN))
-		mark_link(w, kernel_claims_lookup(w->tap_index)); // another's route may have stood in the place of ours
+		mark_link(w, kernel_claims_lookup(w->tap_index)); // another route may have stood in the place of ours
 	const bool is_others = kernel_claims_lookup(n->link_index) == nullptr && n->link_index != w->machine_index;
 	if (is_others && (n->table == 0 || n->table == NETLINK_TABLE_MAIN) && link_local_may_collide()) {
 		w->link_locals_need_check = true;
-		schedule(w);
+		schedule_pass(w);
 	}
 	if (w->parts.shared_uplink != nullptr && w->parts.guard_link != nullptr && n->is_of_link)
 		w->parts.guard_link(w->parts.shared_uplink, n->link_index);
 	if (w->parts.shared_uplink != nullptr && concerns_shared_uplink(w, n)) {
 		w->uplink_needs_check = true;
-		schedule(w);
+		schedule_pass(w);
 	}
 	if (w->parts.routes != nullptr && (n->kind == NOTICE_OVERFLOW || follow_routes(w->parts.routes, n))) {
 		w->routes_need_check = true;
-		schedule(w);
+		schedule_pass(w);
 	}
 }
 
@@ -286,7 +288,7 @@ static void on_sampled(uv_work_t *work, int status)
 	w->n_open_handles--;
 	if (w->parts.review_uplink(w->parts.shared_uplink, w->parts.troubles)) {
 		w->uplink_needs_check = true;
-		schedule(w);
+		schedule_pass(w);
 	}
 	const bool is_urgent = w->parts.has_connections != nullptr && w->parts.has_connections(w->parts.user);
 	periodic_schedule(&w->sample_due, on_sample_due, is_urgent ? KERNEL_POLL_MS : KERNEL_IDLE_POLL_MS);
@@ -315,12 +317,14 @@ static int claim_tap(struct kernel_watch *w, struct link_claim *tap, struct erro
 	return 0;
 }
 
-static void release(struct kernel_watch *w)
+static void free_watch(struct kernel_watch *w)
 {
 	netlink_close(w->requests);
 	netlink_close(w->notices);
 	memory_free(w);
 }
+
+SCOPED_PTR_DEFINE(struct kernel_watch *, free_watch)
 
 int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts, struct kernel_watch **ret_watch,
                         struct error *err)
@@ -329,20 +333,14 @@ int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
 	*ret_watch = nullptr;
 	if (tap == nullptr)
 		return 0;
+	SCOPED_PTR(free_watch)
 	struct kernel_watch *w = memory_copy(&(struct kernel_watch){ .parts = *parts, .tap_index = tap->index }, sizeof *w);
 	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	int code = netlink_open(&w->requests, err);
-	if (code == 0)
-		code = netlink_open(&w->notices, err);
-	if (code == 0)
-		code = netlink_listen(w->notices, parts->routes != nullptr ? parts->routes->writer : 0, err);
-	if (code == 0)
-		code = claim_tap(w, tap, err);
-	if (code != 0) {
-		release(w);
-		return code;
-	}
+	TRY(netlink_open(&w->requests, err));
+	TRY(netlink_open(&w->notices, err));
+	TRY(netlink_listen(w->notices, parts->routes != nullptr ? parts->routes->writer : 0, err));
+	TRY(claim_tap(w, tap, err));
 	CHECK(uv_poll_init(loop, &w->poll, netlink_fd(w->notices)) == 0); // a socket can be polled
 	uv_timer_init(loop, &w->due);
 	uv_timer_init(loop, &w->trouble_end);
@@ -357,8 +355,8 @@ int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
 	w->uplink_needs_check = parts->shared_uplink != nullptr;
 	w->link_locals_need_check = link_local_may_collide();
 	uv_poll_start(&w->poll, UV_READABLE, on_readable);
-	schedule(w);
-	*ret_watch = w;
+	schedule_pass(w);
+	*ret_watch = TAKE(w);
 	return 0;
 }
 
@@ -366,7 +364,7 @@ static void on_closed(uv_handle_t *handle)
 {
 	struct kernel_watch *w = handle->data;
 	if (--w->n_open_handles == 0)
-		release(w);
+		free_watch(w);
 }
 
 void kernel_watch_destroy(struct kernel_watch *w)

@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "common/base/token_bucket.h"
 #include "common/io/os/log.h"
+#include "common/io/os/scoped.h"
 #include "common/io/os/socket_address.h"
 #include "common/model/limits.h"
 #include "common/model/value_text.h"
@@ -145,22 +146,20 @@ uint64_t membership_socket_denials_sent(const struct membership_socket *s)
 
 // ---- life ----
 
-// The address may still be tentative, or missing from its interface.
+// Binds with IP_FREEBIND, since the address may still be tentative, or missing from its interface.
 static void open_socket(struct membership_socket *s, struct family_socket *f, const struct ip_addr *addr)
 {
 	static const int yes = 1;
 	const uint16_t port = s->parts.is_mux ? MEMBERSHIP_PORT : 0;
 	const struct sockaddr_storage own = socket_address_of(addr, port);
-	const int fd = socket(own.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	SCOPED_FD int fd = socket(own.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0 || setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes) != 0 ||
 	    bind(fd, (const struct sockaddr *)&own, sizeof own) != 0 || uv_poll_init(s->timer.loop, &f->poll, fd) != 0) {
 		log_warn("membership-not-checked", "address=%s text=\"cannot open the UDP socket: %s\"",
 		         IP_ENDPOINT_TEXT(addr, port), strerror(errno));
-		if (fd >= 0)
-			close(fd);
 		return;
 	}
-	f->fd = fd;
+	f->fd = fd_take(&fd);
 	f->poll.data = f;
 	s->n_open_handles++;
 	uv_poll_start(&f->poll, UV_READABLE, on_readable);

@@ -9,6 +9,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/new_file.h"
 #include "common/io/os/program.h"
+#include "common/io/os/scoped.h"
 
 #define FILE_VARIABLE "ANANTA_READY_FILE"
 #define DELAY_VARIABLE "ANANTA_READY_DELAYED"
@@ -23,10 +24,8 @@ void readiness_set_pod(bool is_ready)
 		(void)unlink(path);
 		return;
 	}
-	const int fd = new_file_create(path, 0600);
-	if (fd >= 0)
-		close(fd);
-	else
+	SCOPED_FD const int fd = new_file_create(path, 0600);
+	if (fd < 0)
 		log_warn("ready-not-reported", "file=%s text=\"%s\"", path, strerror(errno));
 }
 

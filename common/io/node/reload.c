@@ -16,11 +16,13 @@
 #include "common/io/json/json_reader.h"
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
+#include "common/io/os/scoped.h"
 #include "common/model/limits.h"
 
 enum { ANSWER_DONE = 'D', ANSWER_WARNING = 'W', ANSWER_ERROR = 'E' }; // the first byte; a sentence follows
 
-// Links are not resolved, since tools replace a configuration by changing one.
+// Derives the socket's name from the path of the configuration. Symbolic links are not resolved, since tools replace a
+// configuration by changing a link.
 static struct sockaddr_un address_of(const char *path)
 {
 	struct sockaddr_un where = { .sun_family = AF_UNIX };
@@ -42,7 +44,7 @@ static bool is_peer_trusted(int fd)
 	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && (peer.uid == 0 || peer.uid == geteuid());
 }
 
-// ---- what has changed ----
+// ---- changes ----
 
 bool reload_field_differs(const json_t *a, const json_t *b, const char *field)
 {
@@ -51,7 +53,7 @@ bool reload_field_differs(const json_t *a, const json_t *b, const char *field)
 	return x != y && !json_equal(x, y);
 }
 
-// The fields in which they differ, as the keys of a new object.
+// Returns a new object whose keys are the fields in which a and b differ.
 static json_t *list_changes(json_t *a, json_t *b)
 {
 	json_t *fields = json_copy(a);
@@ -72,19 +74,17 @@ static void add_pending(struct reload *r, const char *field, const char *member)
 
 static void list_pending(struct reload *r, json_t *fresh)
 {
-	json_t *fields = list_changes(r->running, fresh);
+	json_auto_t *fields = list_changes(r->running, fresh);
 	for (void *at = json_object_iter(fields); at != nullptr; at = json_object_iter_next(fields, at)) {
 		const char *field = json_object_iter_key(at);
 		json_t *a = json_object_get(r->running, field);
 		json_t *b = json_object_get(fresh, field);
-		json_t *members = json_is_object(a) && json_is_object(b) ? list_changes(a, b) : nullptr;
+		json_auto_t *members = json_is_object(a) && json_is_object(b) ? list_changes(a, b) : nullptr;
 		if (members == nullptr)
 			add_pending(r, field, "");
 		for (void *in = json_object_iter(members); in != nullptr; in = json_object_iter_next(members, in))
 			add_pending(r, field, json_object_iter_key(in));
-		json_decref(members);
 	}
-	json_decref(fields);
 }
 
 // ---- the running program ----
@@ -92,17 +92,16 @@ static void list_pending(struct reload *r, json_t *fresh)
 static void on_work(uv_work_t *work)
 {
 	struct reload *r = work->data;
-	json_t *fresh;
+	json_auto_t *fresh = nullptr;
 	r->err = (struct error){};
 	r->pending[0] = '\0';
 	if (json_read_file(r->path, LIMIT_CONFIG_FILE_BYTES, &fresh, &r->err) != 0)
 		return;
 	if (r->hooks.apply == nullptr || r->hooks.apply(r->running, fresh, r->hooks.user, &r->err) == 0)
 		list_pending(r, fresh);
-	json_decref(fresh);
 }
 
-static void answer(int client, char kind, const char *text)
+static void answer_client(int client, char kind, const char *text)
 {
 	char message[1 + ERROR_TEXT_BYTES];
 	text_format(message, sizeof message, "%c%s", kind, text);
@@ -121,7 +120,7 @@ static void on_worked(uv_work_t *work, int status)
 		uv_poll_start(&r->poll, UV_READABLE, on_request);
 	if (r->err.code != 0) {
 		log_error("reload-failed", "text=\"%s\"", r->err.text);
-		answer(r->client, ANSWER_ERROR, r->err.text);
+		answer_client(r->client, ANSWER_ERROR, r->err.text);
 		return;
 	}
 	if (r->is_listening && r->hooks.on_applied != nullptr)
@@ -132,7 +131,7 @@ static void on_worked(uv_work_t *work, int status)
 	if (is_pending || r->has_warned)
 		program_tell_status("%s", text);
 	r->has_warned = is_pending;
-	answer(r->client, is_pending ? ANSWER_WARNING : ANSWER_DONE, text);
+	answer_client(r->client, is_pending ? ANSWER_WARNING : ANSWER_DONE, text);
 }
 
 static void on_request(uv_poll_t *poll, int status, int events)
@@ -142,7 +141,7 @@ static void on_request(uv_poll_t *poll, int status, int events)
 	if (r->client < 0)
 		return;
 	if (!is_peer_trusted(r->client)) {
-		answer(r->client, ANSWER_ERROR, "only root and the service's user may reload it");
+		answer_client(r->client, ANSWER_ERROR, "only root and the service's user may reload it");
 		return;
 	}
 	uv_poll_stop(poll);
@@ -195,11 +194,17 @@ void reload_fini(struct reload *r)
 
 // ---- the command ----
 
-static int ask(int fd, const char *path, struct error *ret_said)
+// Asks the running program to reload. Returns the kind of its answer, and leaves the sentence in *ret_said.
+static int ask_for_reload(const char *path, struct error *ret_said)
 {
 	const struct sockaddr_un where = address_of(path);
 	const struct timeval timeout = { .tv_sec = RELOAD_TIMEOUT_S };
 	char message[1 + ERROR_TEXT_BYTES] = "";
+	SCOPED_FD const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+	if (fd < 0) {
+		error_set(ret_said, ERR_IO, "cannot open a socket");
+		return ANSWER_ERROR;
+	}
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
 	(void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
 	if (connect(fd, (const struct sockaddr *)&where, sizeof where) != 0 && errno == ECONNREFUSED) {
@@ -222,11 +227,8 @@ static int ask(int fd, const char *path, struct error *ret_said)
 
 int reload_request(const char *program, const char *path)
 {
-	struct error said = { .text = "cannot open a socket" };
-	const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-	const int kind = fd >= 0 ? ask(fd, path, &said) : ANSWER_ERROR;
-	if (fd >= 0)
-		close(fd);
+	struct error said = {};
+	const int kind = ask_for_reload(path, &said);
 	if (kind == ANSWER_DONE)
 		fprintf(stderr, "%s: %s\n", program, said.text);
 	else if (kind == ANSWER_WARNING)

@@ -60,7 +60,7 @@ static void close_handle(uv_handle_t *handle, void *user)
 	uv_close(handle, nullptr);
 }
 
-// Half a line might end in half a secret, which nothing would recognise.
+// Drops an incomplete last line, because it might end in half a secret, which no redaction would recognise.
 static void keep_whole_lines(struct stream *s)
 {
 	while (s->n > 0 && s->text[s->n - 1] != '\n')
@@ -68,8 +68,8 @@ static void keep_whole_lines(struct stream *s)
 	s->text[s->n] = '\0';
 }
 
-// 0, or the error of libuv.
-static int run(struct child *c, const char *file, const char *const *argv, uint32_t timeout_ms)
+// Runs the program until it ends, times out or prints too much. Returns 0, or the error code of libuv.
+static int run_process(struct child *c, const char *file, const char *const *argv, uint32_t timeout_ms)
 {
 	struct stream *streams[] = { &c->out, &c->errors };
 	uv_stdio_container_t stdio[3] = { { .flags = UV_IGNORE } };
@@ -112,9 +112,9 @@ int child_run(const char *const *argv, size_t max_bytes, uint32_t timeout_ms, st
 	struct child c = { .out = { .text = out->text, .max = max_bytes },
 		               .errors = { .text = out->complaint, .max = sizeof out->complaint - 1 },
 		               .status = -1 };
-	int code = run(&c, argv[0], argv, timeout_ms);
+	int code = run_process(&c, argv[0], argv, timeout_ms);
 	if (code == UV_ENOENT && text_format(in_sbin, sizeof in_sbin, "/usr/sbin/%s", argv[0]))
-		code = run(&c, in_sbin, argv, timeout_ms);
+		code = run_process(&c, in_sbin, argv, timeout_ms);
 	if (code == UV_ENOENT)
 		return error_set(err, ERR_NOT_FOUND, "%s is not installed", argv[0]);
 	if (code != 0)

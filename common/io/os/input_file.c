@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/unicode.h"
 
 #define FIRST_BYTES 65536 // of a pipe
@@ -21,7 +22,7 @@ static int too_large(size_t max_bytes, struct error *err)
 	return error_set(err, ERR_LIMIT, "larger than %zu MiB, the limit for a file", max_bytes >> 20);
 }
 
-// *bytes is the caller's, also on failure.
+// Reads the descriptor to its end. The caller frees *bytes, also after a failure.
 static int read_all(int fd, size_t max_bytes, char **bytes, size_t *n, struct error *err)
 {
 	struct stat info;
@@ -55,17 +56,16 @@ int input_file_read(const char *path, size_t max_bytes, char **ret_bytes, size_t
 	const int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-	char *bytes = nullptr;
+	SCOPED_MEMORY char *bytes = nullptr;
 	size_t n = 0;
 	int code = read_all(fd, max_bytes, &bytes, &n, err);
 	if (!is_stdin)
 		close(fd);
 	if (code != 0) {
-		memory_free(bytes);
 		(void)error_prefix(err, "%s: ", input_file_name(path));
 		return code;
 	}
-	*ret_bytes = bytes;
+	*ret_bytes = TAKE(bytes);
 	*ret_n = n;
 	return 0;
 }
@@ -73,7 +73,7 @@ int input_file_read(const char *path, size_t max_bytes, char **ret_bytes, size_t
 static int read_text(const char *path, size_t max_bytes, bool allows_utf16, char **ret_text, size_t *ret_n,
                      struct error *err)
 {
-	char *text = nullptr;
+	SCOPED_MEMORY char *text = nullptr;
 	size_t n = 0;
 	const int code = input_file_read(path, max_bytes, &text, &n, err);
 	if (text == nullptr)
@@ -85,11 +85,10 @@ static int read_text(const char *path, size_t max_bytes, bool allows_utf16, char
 	else if (!allows_utf16 && strlen(text) < n)
 		problem = "is UTF-16 or binary; save the file as UTF-8";
 	if (problem != nullptr) {
-		memory_free(text);
 		error_set(err, ERR_INVALID, "%s: %s", input_file_name(path), problem);
 		return ERR_INVALID;
 	}
-	*ret_text = text;
+	*ret_text = TAKE(text);
 	*ret_n = n;
 	return 0;
 }

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 
 enum { LINKS_MAX = 40 }; // as in the kernel
@@ -31,7 +32,8 @@ static int check_directory(const char *passed, bool leads_to_own_directory, stru
 	return 0;
 }
 
-// It goes from the top, so nobody else can change the part that it has passed. That part has no links.
+// Walks the path from the top, so nobody else can change the part that was already checked. That part, `passed`, has no
+// symbolic links.
 int trusted_path_check(const char *path, struct error *err)
 {
 	char passed[PATH_MAX] = ".";
@@ -48,8 +50,7 @@ int trusted_path_check(const char *path, struct error *err)
 			break;
 		const int cause = lstat(next, &entry) == 0 ? 0 : errno;
 		const bool is_own_directory = cause == 0 && *end != '\0' && S_ISDIR(entry.st_mode) && is_trusted(&entry);
-		if (check_directory(passed, is_own_directory, err) != 0)
-			return err->code;
+		TRY(check_directory(passed, is_own_directory, err));
 		if (cause != 0)
 			return error_set(err, ERR_IO, "%s: %s", next, strerror(cause));
 		end += strspn(end, "/");

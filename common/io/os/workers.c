@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/io/os/scoped.h"
 
 #define THREADS_MAX 4
 
@@ -18,7 +19,7 @@ struct workers {
 	int done_fd; // an eventfd: there is work done
 	uv_poll_t wake;
 	int nice;
-	uv_mutex_t lock; // of all that follows
+	uv_mutex_t lock; // guards all the fields below
 	uv_cond_t has_work;
 	struct work_queue waiting;
 	struct work_queue done;
@@ -27,7 +28,7 @@ struct workers {
 	uv_thread_t threads[THREADS_MAX];
 };
 
-static void push(struct work_queue *q, struct work *work)
+static void push_work(struct work_queue *q, struct work *work)
 {
 	work->next = nullptr;
 	if (q->first == nullptr)
@@ -36,7 +37,7 @@ static void push(struct work_queue *q, struct work *work)
 	q->end = &work->next;
 }
 
-static struct work *pop(struct work_queue *q)
+static struct work *pop_work(struct work_queue *q)
 {
 	struct work *work = q->first;
 	if (work != nullptr)
@@ -44,15 +45,16 @@ static struct work *pop(struct work_queue *q)
 	return work;
 }
 
-// The loop often takes the CPU from the thread that wakes it, and on a busy machine the thread then waits for long.
-// So the thread must not hold the lock at that moment, nor be in uv_async_send, for whose end the loop would spin.
+// The event loop often takes the CPU from the thread that wakes it, and on a busy machine the thread then waits for a
+// long time. So the thread must not hold the lock at that moment. Nor may it be inside uv_async_send, because the loop
+// would spin until that call ends.
 static void run_thread(void *user)
 {
 	struct workers *w = user;
 	(void)setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, (id_t)gettid()) + w->nice);
 	uv_mutex_lock(&w->lock);
 	while (!w->is_ending) {
-		struct work *work = pop(&w->waiting);
+		struct work *work = pop_work(&w->waiting);
 		if (work == nullptr) {
 			uv_cond_wait(&w->has_work, &w->lock);
 			continue;
@@ -60,7 +62,7 @@ static void run_thread(void *user)
 		uv_mutex_unlock(&w->lock);
 		work->run(work);
 		uv_mutex_lock(&w->lock);
-		push(&w->done, work);
+		push_work(&w->done, work);
 		uv_mutex_unlock(&w->lock);
 		(void)eventfd_write(w->done_fd, 1);
 		uv_mutex_lock(&w->lock);
@@ -86,7 +88,7 @@ static void on_wake(uv_poll_t *wake, int status, int events)
 void workers_submit(struct workers *w, struct work *work)
 {
 	uv_mutex_lock(&w->lock);
-	push(&w->waiting, work);
+	push_work(&w->waiting, work);
 	uv_mutex_unlock(&w->lock);
 	uv_cond_signal(&w->has_work);
 }
@@ -119,13 +121,12 @@ int workers_create(uv_loop_t *loop, uint32_t n_threads, int nice, struct workers
 	CHECK(n_threads > 0 && n_threads <= THREADS_MAX);
 	if (w == nullptr)
 		return ERR_NO_MEMORY;
-	w->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (w->done_fd < 0 || uv_poll_init(loop, &w->wake, w->done_fd) != 0) {
-		if (w->done_fd >= 0)
-			close(w->done_fd);
+	SCOPED_FD int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	if (fd < 0 || uv_poll_init(loop, &w->wake, fd) != 0) {
 		memory_free(w);
 		return ERR_NO_MEMORY;
 	}
+	w->done_fd = fd_take(&fd);
 	w->wake.data = w;
 	w->nice = nice;
 	CHECK(uv_mutex_init(&w->lock) == 0 && uv_cond_init(&w->has_work) == 0);

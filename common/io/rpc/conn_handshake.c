@@ -1,9 +1,9 @@
-// The arithmetic of accepted connections' handshakes, up to a millisecond each, is done by the listener's workers, if it has any: the loop is
-// free for whoever is connected, and for Raft.
+// The handshake of an accepted connection costs up to a millisecond of arithmetic. The listener's workers compute it,
+// if the listener has any, so that the loop stays free for established connections and for Raft.
 //
-//   bytes came --> tls_session_receive in a worker --> the loop: what the session has to say is sent, reading goes on
+//   bytes arrive --> tls_session_receive in a worker --> the loop sends the session's output, and reads on
 //
-// While a worker has the session nothing is read, and the loop does not touch it.
+// While a worker has the session, the loop reads nothing and does not touch the session.
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -24,7 +24,7 @@ static void on_work(struct work *work)
 	s->code = tls_session_receive(s->conn->tls, s->bytes, s->n, &s->err);
 }
 
-static void go_on(struct conn *c, const struct step *s)
+static void continue_handshake(struct conn *c, const struct step *s)
 {
 	conn_flush(c); // also when it failed: the peer is told why
 	if (s->code != 0) {
@@ -47,7 +47,7 @@ static void on_done(struct work *work)
 	struct step *s = (struct step *)work;
 	struct conn *c = s->conn;
 	if (c->state == CONN_SECURING) // it was not closed meanwhile
-		go_on(c, s);
+		continue_handshake(c, s);
 	memory_free(s);
 	conn_release(c);
 }

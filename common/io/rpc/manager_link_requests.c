@@ -100,7 +100,8 @@ static void fail_lost(struct pending *p, const struct error *reason)
 	fail_pending(p, ERR_TIMEOUT, text);
 }
 
-// The connection is gone: what only asks is asked again elsewhere, a command may or may not have been carried out.
+// Handles the loss of the connection. Queries will be sent again on the next connection. A command that was sent fails,
+// since it may or may not have been carried out.
 void link_requeue_pending(struct manager_link *l, const struct error *reason)
 {
 	struct pending *p = l->pending;
@@ -156,14 +157,12 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 	struct message copy = *request; // shallow: only these two differ
 	copy.request_id = ++link->next_id;
 	copy.schema = SCHEMA_KNOWN;
-	uint8_t *bytes;
+	SCOPED_MEMORY uint8_t *bytes = nullptr;
 	size_t n;
 	TRY(message_encode(&copy, &bytes, &n));
 	struct pending *p = memory_array(1, sizeof *p + n);
-	if (p == nullptr) {
-		memory_free(bytes);
+	if (p == nullptr)
 		return ERR_NO_MEMORY;
-	}
 	p->id = copy.request_id;
 	p->deadline_ms = uv_now(link->loop) + timeout_ms;
 	p->timeout_ms = timeout_ms;
@@ -176,7 +175,7 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 	p->user = user;
 	p->n = n;
 	memcpy(p->bytes, bytes, n);
-	memory_free(bytes);
+	memory_free(TAKE(bytes)); // before sending makes another copy
 	struct pending **end = &link->pending;
 	while (*end != nullptr)
 		end = &(*end)->next;

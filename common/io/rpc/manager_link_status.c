@@ -2,11 +2,12 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/clock.h"
 #include "common/io/rpc/manager_link_parts.h"
 
-// Of the link itself: the program does not see them.
+// Adds a counter of the link itself, which the program does not see.
 static void add_counter(struct node_status *status, const char *name, uint64_t value)
 {
 	struct counter *counters = memory_resize(status->counters, status->n_counters + 1, sizeof *counters);
@@ -57,11 +58,10 @@ void link_report_status(struct manager_link *l, bool may_have_changed)
 	const uint64_t time_ms = clock_ms(CLOCK_REALTIME);
 	if (!may_have_changed && !status_report_is_due(&l->report, now_ms, time_ms))
 		return;
-	struct message m = { .type = MESSAGE_STATUS_REPLY, .status.is_report = true };
+	SCOPED(message_fini) struct message m = { .type = MESSAGE_STATUS_REPLY, .status.is_report = true };
 	fill_status(l, &m.status, DETAIL_BRIEF);
 	if (status_report_take(&l->report, &m.status, now_ms, time_ms) && conn_send(l->conn, &m) != 0)
 		l->report = (struct status_report){};
-	message_fini(&m);
 }
 
 void manager_link_report_failures(struct manager_link *link, const struct traffic_failure *items, uint32_t n)
@@ -69,23 +69,22 @@ void manager_link_report_failures(struct manager_link *link, const struct traffi
 	if (!link->is_up)
 		return;
 	struct failure_report next = link->failures;
+	SCOPED(message_fini)
 	struct message m = { .type = MESSAGE_STATUS_REPLY, .status.failures = failure_report_select(items, n) };
-	if (m.status.failures.is_known && failure_report_take(&next, &m.status.failures, clock_ms(CLOCK_MONOTONIC))) {
-		fill_status(link, &m.status, DETAIL_BRIEF);
-		if (manager_link_send(link, &m) == 0)
-			link->failures = next;
-	}
-	message_fini(&m);
+	if (!m.status.failures.is_known || !failure_report_take(&next, &m.status.failures, clock_ms(CLOCK_MONOTONIC)))
+		return;
+	fill_status(link, &m.status, DETAIL_BRIEF);
+	if (manager_link_send(link, &m) == 0)
+		link->failures = next;
 }
 
 void link_send_status(struct manager_link *l, struct conn *c, const struct message *request)
 {
-	struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = request->request_id };
+	SCOPED(message_fini) struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = request->request_id };
 	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
 	reply.status.vip_page = request->vip_page;
 	reply.status.traffic_ask = request->traffic.page != 0 ? &request->traffic : nullptr;
 	reply.status.arrivals_of = request->arrivals_of;
 	fill_status(l, &reply.status, request->detail);
 	(void)conn_send(c, &reply);
-	message_fini(&reply);
 }

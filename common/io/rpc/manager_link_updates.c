@@ -112,7 +112,8 @@ static void finish_update(struct manager_link *l)
 		end_update(l, code);
 }
 
-// Nothing up to this version concerns the subscriber. It is not acknowledged, so the next delta begins at acked_version.
+// A bookmark says that no change up to this version concerns the subscriber. It is not acknowledged, so the next delta
+// begins at acked_version.
 void link_on_bookmark(struct conn *c, uint64_t version, void *user)
 {
 	struct manager_link *l = user;
@@ -131,7 +132,8 @@ void link_on_bookmark(struct conn *c, uint64_t version, void *user)
 		resubscribe_from_scratch(l);
 }
 
-// Adds a further part to the earlier ones. Returns ERR_INVALID if it is of another update, or ERR_NO_MEMORY.
+// Adds a further part to the earlier parts. Returns ERR_INVALID if the part belongs to another update, or
+// ERR_NO_MEMORY.
 static int collect_part(struct update *u, struct update *part)
 {
 	if (part->from_version != u->from_version || part->to_version != u->to_version ||
@@ -147,7 +149,8 @@ static int collect_part(struct update *u, struct update *part)
 	return 0;
 }
 
-// Gives a part to a subscriber that takes them one by one, and keeps of its changes those that note_cluster needs.
+// Gives a part to a subscriber that takes parts one by one. Afterwards the part keeps only the changes that
+// note_cluster needs.
 static int pass_part(struct manager_link *l, struct update *part)
 {
 	uint32_t n = 0;

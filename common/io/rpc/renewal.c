@@ -11,7 +11,7 @@ void renewal_fini(struct renewal *r)
 static void report_failure(struct conn *c, struct error *err)
 {
 	log_error("certificate-not-renewed", "text=\"%s\"", err->text);
-	err->code = ERR_IO; // by which the leader tells it from other errors
+	err->code = ERR_IO; // the leader recognizes a failed renewal by this code
 	(void)conn_send_error(c, 0, err);
 }
 

@@ -7,19 +7,19 @@
 #include "common/io/os/log.h"
 
 #define MESSAGE_PACKETS 1024
-#define PACKET_OVERHEAD 256 // its texts and numbers
-#define LAST_WORD_MS 5000 // for the rest, when the capture is over
+#define PACKET_OVERHEAD 256 // the bytes of a packet's texts and numbers in a message
+#define LAST_WORD_MS 5000 // the time for reporting the remaining packets, once the capture is over
 
 struct capture_node {
 	struct capture_node_parts parts;
 	uv_timer_t timer;
 	struct capture_tap **taps; // of each worker; NULL: no capture is on
-	uint64_t *places; // up to where each is read
+	uint64_t *places; // the read position in each tap
 	struct captured_packet *packets; // of the next message
 	struct capture_request request;
 	bool is_over; // the workers note nothing more
 	bool may_report;
-	uint64_t until_ms; // then it ends; when it is over: then the rest is given up
+	uint64_t until_ms; // the capture ends at this time; once it is over, the remaining packets are given up then
 	uint64_t n_packets; // reported
 	uint64_t n_bytes;
 	char ended[CAPTURE_TEXT_BYTES];
@@ -39,7 +39,7 @@ static void free_taps(struct capture_node *n)
 	n->packets = nullptr;
 }
 
-static void stop(struct capture_node *n)
+static void stop_capture(struct capture_node *n)
 {
 	if (n->taps == nullptr)
 		return;
@@ -49,7 +49,7 @@ static void stop(struct capture_node *n)
 	free_taps(n);
 }
 
-static void finish(struct capture_node *n, const char *why)
+static void finish_capture(struct capture_node *n, const char *why)
 {
 	if (n->taps == nullptr || n->is_over)
 		return;
@@ -91,7 +91,7 @@ static bool make_taps(struct capture_node *n)
 
 // ---- reporting ----
 
-static int tell(struct capture_node *n, uint32_t n_packets)
+static int send_reply(struct capture_node *n, uint32_t n_packets)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY };
 	m.capture = (struct capture_reply){ .id = n->request.id, .n_packets = n_packets, .packets = n->packets };
@@ -120,8 +120,9 @@ static void put_packet(struct capture_node *n, const struct capture_record *r, s
 	n->n_bytes += r->n_bytes;
 }
 
-// What the taps have, as much as a message takes. *ret_is_all: nothing was left.
-static uint32_t collect(struct capture_node *n, bool *ret_is_all)
+// Collects as many packets from the taps as fit into a message, and returns their number. Sets *ret_is_all if no packet
+// was left.
+static uint32_t collect_packets(struct capture_node *n, bool *ret_is_all)
 {
 	uint32_t n_packets = 0;
 	size_t n_bytes = 0;
@@ -137,7 +138,7 @@ static uint32_t collect(struct capture_node *n, bool *ret_is_all)
 	return n_packets;
 }
 
-static void release(struct capture_node *n)
+static void release_packets(struct capture_node *n)
 {
 	for (uint32_t i = 0; i < n->parts.n_workers; i++)
 		capture_tap_release(n->taps[i], n->places[i]);
@@ -146,11 +147,11 @@ static void release(struct capture_node *n)
 static void check_bounds(struct capture_node *n)
 {
 	if (n->n_packets >= n->request.n_packets)
-		finish(n, "packets");
+		finish_capture(n, "packets");
 	else if (n->n_bytes >= CAPTURE_BYTES_MAX)
-		finish(n, "bytes");
+		finish_capture(n, "bytes");
 	else if (uv_now(n->timer.loop) >= n->until_ms)
-		finish(n, "time");
+		finish_capture(n, "time");
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -161,11 +162,11 @@ static void on_timer(uv_timer_t *timer)
 		check_bounds(n);
 	if (!n->may_report) {
 		if (n->is_over && uv_now(timer->loop) >= n->until_ms)
-			stop(n); // nobody wants the rest
+			stop_capture(n); // nobody wants the rest
 		return;
 	}
 	const bool was_over = n->is_over;
-	const uint32_t n_packets = collect(n, &is_all);
+	const uint32_t n_packets = collect_packets(n, &is_all);
 	if (n_packets == 0 && !was_over)
 		return;
 	char ended[sizeof n->ended];
@@ -173,18 +174,18 @@ static void on_timer(uv_timer_t *timer)
 	if (!is_all)
 		n->ended[0] = '\0'; // there is more
 	n->may_report = false;
-	const int code = tell(n, n_packets);
+	const int code = send_reply(n, n_packets);
 	memcpy(n->ended, ended, sizeof ended);
-	release(n);
+	release_packets(n);
 	if (code != 0 || (was_over && is_all))
-		stop(n);
+		stop_capture(n);
 }
 
-// ---- what the leader says ----
+// ---- the leader's requests ----
 
-static void begin(struct capture_node *n, const struct capture_request *request)
+static void begin_capture(struct capture_node *n, const struct capture_request *request)
 {
-	stop(n);
+	stop_capture(n);
 	n->request = *request;
 	n->is_over = false;
 	n->may_report = true;
@@ -192,7 +193,7 @@ static void begin(struct capture_node *n, const struct capture_request *request)
 	memset(n->ended, 0, sizeof n->ended);
 	if (!make_taps(n)) {
 		text_copy(n->ended, sizeof n->ended, "out of memory");
-		(void)tell(n, 0);
+		(void)send_reply(n, 0);
 		return;
 	}
 	const uint32_t duration_ms = request->duration_ms < CAPTURE_MS_MAX ? request->duration_ms : CAPTURE_MS_MAX;
@@ -200,25 +201,25 @@ static void begin(struct capture_node *n, const struct capture_request *request)
 	n->parts.set_taps(n->taps, n->parts.user);
 	uv_timer_start(&n->timer, on_timer, CAPTURE_TICK_MS, CAPTURE_TICK_MS);
 	n->may_report = false;
-	(void)tell(n, 0); // it has begun
+	(void)send_reply(n, 0); // it has begun
 	log_info("capture-begun", "id=%llu duration_ms=%u", (unsigned long long)request->id, duration_ms);
 }
 
 void capture_node_on_request(struct capture_node *n, const struct capture_request *request)
 {
 	if (request->step == CAPTURE_BEGIN)
-		begin(n, request);
+		begin_capture(n, request);
 	else if (n->taps == nullptr || request->id != n->request.id)
 		return;
 	else if (request->step == CAPTURE_GO_ON)
 		n->may_report = true;
 	else
-		finish(n, "asked");
+		finish_capture(n, "asked");
 }
 
 void capture_node_on_link_down(struct capture_node *n)
 {
-	stop(n);
+	stop_capture(n);
 }
 
 // ---- life ----
@@ -244,6 +245,6 @@ void capture_node_destroy(struct capture_node *n)
 {
 	if (n == nullptr)
 		return;
-	stop(n);
+	stop_capture(n);
 	uv_close((uv_handle_t *)&n->timer, on_closed);
 }

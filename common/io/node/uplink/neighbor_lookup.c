@@ -4,9 +4,10 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
-// The kernel includes the address only while it is valid.
+#include "common/io/os/scoped.h"
+
+// Reads the neighbor's MAC address from the reply. The kernel includes the address only while it is valid.
 static bool read_mac(const struct nlmsghdr *reply, uint8_t *ret_mac)
 {
 	int n_bytes = (int)NLMSG_PAYLOAD(reply, sizeof(struct ndmsg));
@@ -39,11 +40,10 @@ bool neighbor_lookup(uint32_t link_index, const struct ip_addr *addr, uint8_t re
 		(struct ndmsg){ .ndm_family = ip_addr_is_v4(addr) ? AF_INET : AF_INET6, .ndm_ifindex = (int)link_index };
 	m.attribute = (struct rtattr){ .rta_len = (uint16_t)RTA_LENGTH(n), .rta_type = NDA_DST };
 	memcpy(m.addr, addr->bytes + sizeof m.addr - n, n);
-	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+	SCOPED_FD const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
 	if (fd < 0)
 		return false;
 	const ssize_t n_bytes = send(fd, &m, m.header.nlmsg_len, 0) > 0 ? recv(fd, &reply, sizeof reply, MSG_DONTWAIT) : 0;
-	close(fd);
 	return NLMSG_OK(&reply.header, n_bytes) && reply.header.nlmsg_type == RTM_NEWNEIGH &&
 	       read_mac(&reply.header, ret_mac);
 }

@@ -13,7 +13,7 @@
 
 enum {
 	GATEWAYS_MAX = PROOF_PEERS_MAX / 2,
-	REPLIES_MAX = 256, // in a step
+	REPLIES_MAX = 256, // the most replies that one step reads
 	TYPE_FILTER = 1, // ICMP_FILTER and ICMP6_FILTER, whose headers clash with ours; a set bit blocks its type
 };
 
@@ -100,7 +100,7 @@ static bool set_option(int fd, int level, int name, int value)
 	return setsockopt(fd, level, name, &value, sizeof value) == 0;
 }
 
-// The socket never fragments, ignores what the kernel has learned about the path, and receives only echo replies.
+// The socket never fragments, ignores the path MTU that the kernel has learned, and receives only echo replies.
 static bool configure_echo_socket(int fd, bool is_ip6)
 {
 	uint32_t filter[8];
@@ -165,7 +165,7 @@ static void send_request(struct uplink_prober *p, const struct ip_addr *peer, en
 
 // ---- Replies ----
 
-// False: there is none left.
+// Handles one echo reply. Returns false if no reply is left.
 static bool receive_reply(struct uplink_prober *p)
 {
 	uint8_t start[128] = {};
