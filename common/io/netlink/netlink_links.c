@@ -272,9 +272,9 @@ void netlink_write_sysctl(const char *family, const char *interface, const char 
 	FILE *f = fopen(path, "we");
 	if (f == nullptr)
 		return; // no such family in this kernel, or not ours to set: the port works without
-	if (fputs(value, f) < 0)
+	const bool is_buffered = fputs(value, f) >= 0;
+	if (fclose(f) != 0 || !is_buffered) // the kernel sees the value only when the stream is flushed
 		log_warn("sysctl-refused", "path=%s value=%s", path, value);
-	fclose(f);
 }
 
 int netlink_create_tun(struct netlink *nl, const char *name, int *ret_fd, uint32_t *ret_link_index, struct error *err)
