@@ -1,5 +1,7 @@
 // anantactl: the operator's command line.
+#include <jansson.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -20,11 +22,23 @@ __attribute__((constructor, target("arch=x86-64"))) static void check_cpu(void)
 }
 #endif
 
+// Allocates for jansson. Most callers ignore its failures, so an export or a report would silently lack a part.
+static void *allocate_or_exit(size_t n_bytes)
+{
+	void *p = malloc(n_bytes);
+	if (p == nullptr) {
+		fputs("anantactl: out of memory\n", stderr);
+		_exit(STATUS_REFUSED);
+	}
+	return p;
+}
+
 int main(int argc, char **argv)
 {
 	struct options options;
 	struct error err = { 0 };
 	signal(SIGPIPE, SIG_IGN);
+	json_set_alloc_funcs(allocate_or_exit, free);
 	log_set_level(LOG_ERROR); // what goes wrong is said in one sentence at the end
 	if (argc > 1 && strcmp(argv[1], COMPLETION_COMMAND) == 0) {
 		completion_print(argc - 2, argv + 2);
