@@ -131,7 +131,7 @@ static void on_worked(uv_work_t *work, int status)
 	l->failure = l->result;
 	if (!uv_is_closing((uv_handle_t *)&l->timer) && l->parts.policy->offered_generation != l->generation) {
 		l->parts.policy->offered_generation = l->generation;
-		l->parts.on_offered(l->parts.user);
+		l->parts.on_load_ended(l->parts.user);
 	}
 	if (!uv_is_closing((uv_handle_t *)&l->timer))
 		export_loader_update(l);

@@ -18,7 +18,7 @@ struct export_loader_parts { // borrowed; the first three outlive the loop
 	struct export_policy *policy;
 	struct node_troubles *troubles;
 	bool has_daemon; // something passes the routes on
-	void (*on_offered)(void *user); // the policy's offered_generation has risen
+	void (*on_load_ended)(void *user); // the policy's offered_generation has risen
 	void *user;
 };
 

@@ -143,14 +143,14 @@ __noinline int claim_slot(__u64 hash, int is_forced)
 	}
 	if (b == nullptr)
 		return NO_RECORD;
-	const struct record_offer offer = record_choose(b, hash, now);
-	const __u64 slot = slot_of(offer.least);
-	const bool is_established = record_worth(offer) > record_until(RECORD_NOW, HOLD_CALM + 1);
+	const struct record_victim victim = record_choose(b, hash, now);
+	const __u64 slot = slot_of(victim.least);
+	const bool is_established = record_worth(victim) > record_until(RECORD_NOW, HOLD_CALM + 1);
 	if (!is_forced && (b->dirty[slot] != RECORD_CLEAN || is_established))
 		return NO_RECORD;
 	union record_slot seen = { .tag = b->slots[slot].tag };
-	if (record_worth(offer) != 0)
-		seen.until = record_worth(offer) - RECORD_NOW + now;
+	if (record_worth(victim) != 0)
+		seen.until = record_worth(victim) - RECORD_NOW + now;
 	const union record_slot claimed = { .until = record_until(now, HOLD_SETTLED) };
 	if (!compare_and_swap(&b->slots[slot].word, seen.word, claimed.word))
 		return NO_RECORD;

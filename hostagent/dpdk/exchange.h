@@ -30,14 +30,14 @@ uint32_t exchange_turn(struct loop *l);
 void exchange_discard(struct loop *l);
 
 // Returns the shard that sends to the uplink for this one, if this one has no queue.
-static inline uint32_t exchange_relay_of(const struct loop *l)
+static inline uint32_t exchange_uplink_shard_of(const struct loop *l)
 {
 	return l->agent.shard.index % l->shards->n_queues;
 }
 
-// Returns true if this shard has no uplink queue, and its relay is behind with its frames. Meanwhile, the frames of the
-// shard's VMs are better left in their devices than dropped.
+// Returns true if this shard has no uplink queue, and its uplink shard is behind with its frames. Meanwhile, the frames
+// of the shard's VMs are better left in their devices than dropped.
 static inline bool exchange_relay_is_behind(const struct loop *l)
 {
-	return l->lacks_queue && inbox_is_behind(l->shards->inboxes[exchange_relay_of(l)], l->agent.shard.index);
+	return l->lacks_queue && inbox_is_behind(l->shards->inboxes[exchange_uplink_shard_of(l)], l->agent.shard.index);
 }

@@ -41,7 +41,7 @@ static uint32_t send_frames(struct loop *l, struct tx_buffer *b, struct frame_po
 }
 
 // Returns how many frames it took.
-static uint16_t offer_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n)
+static uint16_t try_send_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n)
 {
 	const uint32_t n_packets = loop_count_packets(frames, n);
 	const uint16_t n_sent = l->uplink_frames != nullptr ? frame_port_send(l->uplink_frames, frames, n)
@@ -56,17 +56,17 @@ void loop_trim_backlog(struct loop *l, uint32_t most_buffers)
 		(void)drop_unsent(l, &m, 1);
 }
 
-// Each frame is offered once more, since the uplink may refuse only the first.
+// Each frame is tried once more, since the uplink may refuse only the first.
 static void give_up_backlog(struct loop *l)
 {
 	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != nullptr; fair_queue_pop(&l->backlog))
-		if (offer_uplink(l, &m, 1) == 0)
+		if (try_send_uplink(l, &m, 1) == 0)
 			(void)drop_unsent(l, &m, 1);
 }
 
 bool loop_send_backlog(struct loop *l)
 {
-	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != nullptr && offer_uplink(l, &m, 1) == 1;) {
+	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != nullptr && try_send_uplink(l, &m, 1) == 1;) {
 		fair_queue_pop(&l->backlog);
 		l->uplink_took = l->agent.now;
 	}
@@ -82,11 +82,11 @@ void loop_send_uplink(struct loop *l)
 	struct tx_buffer *b = &l->to_uplink;
 	uint16_t n_sent = 0;
 	if (l->lacks_queue)
-		exchange_put_all(l, exchange_relay_of(l), HANDOFF_TO_UPLINK, AGENT_NO_PORT, b);
+		exchange_put_all(l, exchange_uplink_shard_of(l), HANDOFF_TO_UPLINK, AGENT_NO_PORT, b);
 	if (b->n == 0)
 		return;
 	if (__builtin_expect(l->backlog.n_buffers == 0, 1) || !loop_send_backlog(l)) {
-		n_sent = offer_uplink(l, b->frames, b->n);
+		n_sent = try_send_uplink(l, b->frames, b->n);
 		l->uplink_took = l->agent.now;
 	}
 	for (uint16_t i = n_sent; i < b->n; i++) {

@@ -96,7 +96,7 @@ struct server {
 	struct nodes_queries *queries;
 	struct state_queries *state_queries;
 	struct explain_service *explains;
-	struct relays *relays;
+	struct scatters *scatters;
 	struct waiting_peers *pending_subscribers;
 	struct copy_reads *copy_reads;
 	struct standby_links *standby_links;

@@ -217,7 +217,7 @@ static void on_slice(uv_idle_t *idle)
 	announce_slice(idle->data);
 }
 
-static void on_policy_offered(void *announcer)
+static void on_policy_load_ended(void *announcer)
 {
 	announce_slice(announcer);
 }
@@ -348,7 +348,7 @@ int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *part
 		                                        .policy = &a->policy,
 		                                        .troubles = parts->troubles,
 		                                        .has_daemon = parts->config->routing != ROUTING_NONE,
-		                                        .on_offered = on_policy_offered,
+		                                        .on_load_ended = on_policy_load_ended,
 		                                        .user = a };
 	a->loader = export_loader_create(loop, &loader);
 	if (a->loader == nullptr) {

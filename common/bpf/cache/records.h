@@ -274,35 +274,36 @@ RECORD_INLINE int record_search(const struct record_block *b, uint64_t hash)
 #define RECORD_NOW 0xf0000000u
 #define RECORD_LASTING record_until(RECORD_NOW, HOLD_BUSY + 1)
 
-struct record_offer {
+// The slot that a new record would take in a set.
+struct record_victim {
 	uint64_t least; // the least worth in a set, times RECORD_SLOTS, plus that slot
 	uint64_t n_lasting; // the number of records that no flood should evict
 };
 
 // Finds the least valuable slot of the set that begins at `first`, and counts the set's lasting records.
 // It has no branch, since a CPU could predict none of them, and the verifier would follow them all.
-RECORD_INLINE struct record_offer record_survey(const struct record_block *b, uint32_t first, uint32_t now)
+RECORD_INLINE struct record_victim record_survey(const struct record_block *b, uint32_t first, uint32_t now)
 {
-	struct record_offer offer = { .least = (uint64_t)RECORD_SLOTS << 32 };
+	struct record_victim victim = { .least = (uint64_t)RECORD_SLOTS << 32 };
 	const volatile union record_slot *set = &b->slots[first];
 #pragma GCC unroll 8
 	for (uint32_t way = 0; way < RECORD_WAYS; way++) {
 		const uint64_t until = set[way].until;
 		const uint64_t worth = (until + (RECORD_NOW - now)) & (-until >> 32);
-		int64_t gain = (int64_t)(worth * RECORD_SLOTS + way - offer.least);
+		int64_t gain = (int64_t)(worth * RECORD_SLOTS + way - victim.least);
 		int64_t if_less = gain >> 63;
 		__asm__("" : "+r"(if_less)); // or the compiler would make a branch of it
-		offer.least += (uint64_t)(gain & if_less);
-		offer.n_lasting += (RECORD_LASTING - worth) >> 63;
-		__asm__ volatile("" : "+r"(offer.least), "+r"(offer.n_lasting)); // or it would keep all ways on the stack
+		victim.least += (uint64_t)(gain & if_less);
+		victim.n_lasting += (RECORD_LASTING - worth) >> 63;
+		__asm__ volatile("" : "+r"(victim.least), "+r"(victim.n_lasting)); // or it would keep all ways on the stack
 	}
-	offer.least += first;
-	return offer;
+	victim.least += first;
+	return victim;
 }
 
-RECORD_INLINE uint64_t record_worth(struct record_offer offer)
+RECORD_INLINE uint64_t record_worth(struct record_victim victim)
 {
-	return offer.least / RECORD_SLOTS;
+	return victim.least / RECORD_SLOTS;
 }
 
 // Returns the rank of a set. A new record goes to the set with the lower rank. These criteria decide, in this order:
@@ -311,16 +312,16 @@ RECORD_INLINE uint64_t record_worth(struct record_offer offer)
 //   counted, a flow would lose its record while the other set has room.
 // - The less valuable slot.
 // - The earlier way, so that unused sets fill evenly.
-RECORD_INLINE uint64_t record_rank(struct record_offer offer)
+RECORD_INLINE uint64_t record_rank(struct record_victim victim)
 {
-	const uint64_t n_lasting = offer.n_lasting > RECORD_WAYS / 2 ? offer.n_lasting : 0;
-	return (n_lasting << 32 | record_worth(offer)) * RECORD_WAYS + offer.least % RECORD_WAYS;
+	const uint64_t n_lasting = victim.n_lasting > RECORD_WAYS / 2 ? victim.n_lasting : 0;
+	return (n_lasting << 32 | record_worth(victim)) * RECORD_WAYS + victim.least % RECORD_WAYS;
 }
 
 // Chooses the slot for a new record, from the two sets of its hash.
-RECORD_INLINE struct record_offer record_choose(const struct record_block *b, uint64_t hash, uint32_t now)
+RECORD_INLINE struct record_victim record_choose(const struct record_block *b, uint64_t hash, uint32_t now)
 {
-	const struct record_offer left = record_survey(b, record_set_of(hash, 0), now);
-	const struct record_offer right = record_survey(b, record_set_of(hash, 1), now);
+	const struct record_victim left = record_survey(b, record_set_of(hash, 0), now);
+	const struct record_victim right = record_survey(b, record_set_of(hash, 1), now);
 	return record_rank(right) < record_rank(left) ? right : left;
 }

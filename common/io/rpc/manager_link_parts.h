@@ -24,7 +24,7 @@ struct pending {
 };
 
 // What a node tells a manager on a standby link.
-struct standby_offer {
+struct standby_registration {
 	bool has_status; // it has no leader, and answers requests for its status
 	bool is_urgent; // it has no leader, and its VMs wait for SNAT ports
 };
@@ -38,9 +38,9 @@ struct standby_link {
 	struct standby_conn {
 		struct conn *conn; // NULL: none
 		uint32_t generation; // of the credentials with which it was made
-		struct standby_offer offer; // the last one
-		uint64_t offered_ms; // 0: the connection is not open yet
-		uint32_t n_unanswered; // offers
+		struct standby_registration registration; // the last one
+		uint64_t registered_ms; // 0: the connection is not open yet
+		uint32_t n_unanswered; // registrations
 		bool will_invite; // says the manager's last answer
 		bool takes_status; // likewise
 	} now;

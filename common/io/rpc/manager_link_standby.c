@@ -1,7 +1,7 @@
 // The link's standby connections: a mux or agent keeps an idle connection to each manager that does not lead, so that
 // a change of leader costs no handshake (docs/internals/manager.md).
 //
-// The node sends an offer on each, and the manager answers what it will do:
+// The node sends a registration on each, and the manager answers what it will do:
 //
 //   invite the node when it comes to lead   the connection then becomes the link's own. Until then, the search for a
 //                                           leader passes over this manager, for INVITATION_WAIT_MS at most
@@ -9,7 +9,7 @@
 //                                           (docs/internals/without-a-leader.md)
 //
 // A node takes nothing else from these connections. They are pinged rarely, so one may be dead without notice. A node
-// that has lost its leader therefore repeats its offers, and closes a connection that does not answer.
+// that has lost its leader therefore repeats its registrations, and closes a connection that does not answer.
 #include <string.h>
 
 #include "common/base/hash.h"
@@ -17,10 +17,10 @@
 #include "common/io/rpc/manager_link_parts.h"
 
 #define INVITATION_WAIT_MS 20000 // twice the time that a leader needs for the largest site
-#define DECLINED_MS 60000 // the pause after a manager has declined an offer, or refused the node
+#define DECLINED_MS 60000 // the pause after a manager has declined a registration, or refused the node
 
 static const struct standby_times {
-	uint32_t check_ms; // without a leader, a node repeats its offers so often. Most elections are over by then
+	uint32_t check_ms; // without a leader, a node repeats its registrations so often. Most elections are over by then
 	uint32_t spread_ms; // the site's nodes connect to a manager within this time
 } small_site = { 1000, 2000 }, large_site = { 2500, 10000 };
 
@@ -34,10 +34,10 @@ static uint64_t leaderless_ms(const struct manager_link *l)
 	return l->is_up ? 0 : uv_now(l->loop) - l->led_ms;
 }
 
-static struct standby_offer offer_of(const struct manager_link *l)
+static struct standby_registration registration_of(const struct manager_link *l)
 {
-	return (struct standby_offer){ .has_status = l->offers_status && leaderless_ms(l) >= small_site.check_ms,
-		                           .is_urgent = !l->is_up && link_is_urgent(l) };
+	return (struct standby_registration){ .has_status = l->offers_status && leaderless_ms(l) >= small_site.check_ms,
+		                                  .is_urgent = !l->is_up && link_is_urgent(l) };
 }
 
 // ---- one connection ----
@@ -68,16 +68,16 @@ static void give_up(struct standby_link *s, bool includes_status)
 	close_standby(s);
 }
 
-static void send_offer(struct standby_link *s)
+static void send_registration(struct standby_link *s)
 {
-	s->now.offer = offer_of(s->link);
-	s->now.offered_ms = uv_now(s->link->loop);
+	s->now.registration = registration_of(s->link);
+	s->now.registered_ms = uv_now(s->link->loop);
 	s->now.n_unanswered++;
 	(void)conn_send(s->now.conn, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST,
 	                                                .request_id = 1,
 	                                                .standby = true,
-	                                                .is_urgent = s->now.offer.is_urgent,
-	                                                .accepts_copy = s->now.offer.has_status });
+	                                                .is_urgent = s->now.registration.is_urgent,
+	                                                .accepts_copy = s->now.registration.has_status });
 }
 
 static void on_answer(struct standby_link *s, const struct message *answer)
@@ -90,7 +90,7 @@ static void on_answer(struct standby_link *s, const struct message *answer)
 	else if (s->now.will_invite)
 		conn_set_liveness(s->now.conn, CONN_STANDBY_PING_MS, CONN_STANDBY_DEAD_MS);
 	else
-		give_up(s, s->now.offer.has_status);
+		give_up(s, s->now.registration.has_status);
 }
 
 // Follows an invitation, unless the node has a connection that may still be its leader's. Only a later term of the same
@@ -105,7 +105,7 @@ static void on_invitation(struct standby_link *s, const struct message *m)
 		return;
 	}
 	s->now = (struct standby_conn){};
-	// A leader that refuses the subscription would otherwise get a new offer at once, and invite the node again.
+	// A leader that refuses the subscription would otherwise get a new registration at once, and invite the node again.
 	s->status_after_ms = uv_now(l->loop) + small_site.check_ms;
 	link_adopt(l, c, s->manager);
 }
@@ -116,7 +116,7 @@ static void on_open(struct conn *c, void *user)
 	if (s == nullptr)
 		return;
 	link_note_attempt(s->link, s->manager, c, true);
-	send_offer(s);
+	send_registration(s);
 }
 
 static void on_message(struct conn *c, struct message *m, void *user)
@@ -139,7 +139,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	struct standby_link *s = user;
 	if (s == nullptr)
 		return;
-	if (s->now.offered_ms == 0 && s->link->is_up) // otherwise the search for a leader tries the sources in turn
+	if (s->now.registered_ms == 0 && s->link->is_up) // otherwise the search for a leader tries the sources in turn
 		link_note_attempt(s->link, s->manager, c, false);
 	s->now = (struct standby_conn){};
 	schedule_connection(s);
@@ -179,14 +179,14 @@ static bool should_connect(const struct standby_link *s)
 		return false;
 	if (l->is_up)
 		return is_needed_beside_leader(s) && uv_now(l->loop) >= s->standby_after_ms;
-	return offer_of(l).has_status && uv_now(l->loop) >= s->status_after_ms;
+	return registration_of(l).has_status && uv_now(l->loop) >= s->status_after_ms;
 }
 
 // The next leader must see the node's present certificate, so a renewal replaces the connection.
 static bool should_close(const struct standby_link *s)
 {
 	const struct manager_link *l = s->link;
-	if (s->now.offered_ms != 0 && link_check_manager(l, s->now.conn, &(struct error){}) != 0)
+	if (s->now.registered_ms != 0 && link_check_manager(l, s->now.conn, &(struct error){}) != 0)
 		return true;
 	if (!l->is_up)
 		return false;
@@ -200,17 +200,17 @@ static bool is_check_due(const struct standby_link *s)
 	const uint32_t check_ms = times_of(l)->check_ms;
 	if (s->now.takes_status || leaderless_ms(l) < check_ms || leaderless_ms(l) >= INVITATION_WAIT_MS)
 		return false;
-	return uv_now(l->loop) - s->now.offered_ms >= check_ms;
+	return uv_now(l->loop) - s->now.registered_ms >= check_ms;
 }
 
 // Urgency matters only to a manager that will invite the node.
-static bool has_offer_changed(const struct standby_link *s)
+static bool has_registration_changed(const struct standby_link *s)
 {
-	const struct standby_offer offer = offer_of(s->link);
+	const struct standby_registration registration = registration_of(s->link);
 	if (s->now.n_unanswered > 0)
 		return false;
-	return offer.has_status != s->now.offer.has_status ||
-	       (s->now.will_invite && offer.is_urgent != s->now.offer.is_urgent);
+	return registration.has_status != s->now.registration.has_status ||
+	       (s->now.will_invite && registration.is_urgent != s->now.registration.is_urgent);
 }
 
 static void poll_standby(struct standby_link *s)
@@ -222,11 +222,11 @@ static void poll_standby(struct standby_link *s)
 	}
 	if (conn_heard_ms(s->now.conn) > s->link->heard_ms) // the search for a leader may be passing over this manager
 		s->link->heard_ms = conn_heard_ms(s->now.conn);
-	const bool is_open = s->now.offered_ms != 0;
+	const bool is_open = s->now.registered_ms != 0;
 	if (should_close(s) || (s->now.n_unanswered > 0 && is_check_due(s)))
 		close_standby(s);
-	else if (is_open && (has_offer_changed(s) || is_check_due(s)))
-		send_offer(s);
+	else if (is_open && (has_registration_changed(s) || is_check_due(s)))
+		send_registration(s);
 }
 
 static bool is_listed(const struct manager_list *list, const char *manager)

@@ -28,19 +28,19 @@ static bool charge(struct shaper_lane *l, struct shaper_times cost, struct mono_
 }
 
 // A large frame that takes longer than a burst would exceed the limit if it passed whole, and stall the lane afterwards.
-static bool must_be_cut(const struct shaper *s, const struct shaper_offer *offer, struct shaper_times cost)
+static bool must_be_cut(const struct shaper *s, const struct shaper_request *request, struct shaper_times cost)
 {
-	return s->has_queues && offer->n_packets > 1 && later(cost.packets, cost.bits) > allowance_time(SHAPER_BURST_US);
+	return s->has_queues && request->n_packets > 1 && later(cost.packets, cost.bits) > allowance_time(SHAPER_BURST_US);
 }
 
-bool shaper_pass(struct shaper *s, const struct shaper_offer *offer, struct mono_time now)
+bool shaper_pass(struct shaper *s, const struct shaper_request *request, struct mono_time now)
 {
-	struct shaper_lane *l = &s->lanes[offer->lane];
-	if (offer->prices.packets == 0 && offer->prices.bits == 0)
+	struct shaper_lane *l = &s->lanes[request->lane];
+	if (request->prices.packets == 0 && request->prices.bits == 0)
 		return true;
-	l->prices = offer->prices;
-	const struct shaper_times cost = cost_of(l, offer->n_packets, offer->n_bytes);
-	if (l->n == 0 && !mono_is_before(now, l->closed_until) && !must_be_cut(s, offer, cost) && charge(l, cost, now))
+	l->prices = request->prices;
+	const struct shaper_times cost = cost_of(l, request->n_packets, request->n_bytes);
+	if (l->n == 0 && !mono_is_before(now, l->closed_until) && !must_be_cut(s, request, cost) && charge(l, cost, now))
 		return true;
 	l->closed_until = mono_add_us(now, 1);
 	return false;

@@ -69,21 +69,21 @@ static inline uint16_t shaper_port_of(uint16_t lane)
 	return lane / 2;
 }
 
-struct shaper_offer {
+struct shaper_request {
 	uint16_t lane;
 	struct shaper_times prices;
 	uint32_t n_packets;
 	uint32_t n_bytes; // of IP, in all of them
 };
 
-// Charges the offered packets and returns true if they may leave at once. Otherwise the caller asks shaper_refusal, and
+// Charges the packets and returns true if they may leave at once. Otherwise the caller asks shaper_refusal, and
 // drops them or queues each one with shaper_put.
-bool shaper_pass(struct shaper *s, const struct shaper_offer *offer, struct mono_time now);
+bool shaper_pass(struct shaper *s, const struct shaper_request *request, struct mono_time now);
 
 // Returns the reason why the lane takes no further packet, or DROP_NONE if it has room.
 enum drop_reason shaper_refusal(const struct shaper *s, uint16_t lane);
 
-// Queues one packet of an offer that did not pass. The lane must have room.
+// Queues one packet of a request that did not pass. The lane must have room.
 void shaper_put(struct shaper *s, struct shaper_frame frame, uint32_t n_bytes);
 
 // Takes up to n packets that may leave now, each lane's in order, and returns how many.

@@ -34,14 +34,14 @@ static int check_issuer(const struct server *s, struct error *err)
 }
 
 // The issuer's key can assume any identity, so it leaves the machine only if the manager's configuration allows that.
-static uint32_t offered_roles(const struct server *s)
+static uint32_t grantable_roles(const struct server *s)
 {
 	return s->config.shares_issuer ? JOIN_USUAL_ROLES : JOIN_USUAL_ROLES & ~(1u << JOIN_MANAGER);
 }
 
-static int check_offered(const struct server *s, uint32_t roles, struct error *err)
+static int check_grantable(const struct server *s, uint32_t roles, struct error *err)
 {
-	if (!join_roles_have(roles & ~offered_roles(s), JOIN_MANAGER))
+	if (!join_roles_have(roles & ~grantable_roles(s), JOIN_MANAGER))
 		return 0;
 	return error_set(err, ERR_DENIED,
 	                 "a joining manager needs the issuer's key, which manager %llu does not share; use --roles "
@@ -67,9 +67,9 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 		if (c->key.kind != OBJECT_TOKEN || c->is_delete || c->token->is_revoked)
 			continue;
 		TRY(check_issuer(p->server, err));
-		TRY(check_offered(p->server, c->token->roles, err));
+		TRY(check_grantable(p->server, c->token->roles, err));
 		if (c->token->roles == 0)
-			c->token->roles = offered_roles(p->server);
+			c->token->roles = grantable_roles(p->server);
 		if (!credentials_find_root(p->server->credentials, root))
 			return error_set(err, ERR_CONFLICT, "the leader's certificate is not valid by its own ca.crt");
 		text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);
@@ -216,7 +216,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 		a->join.roles = join_rules_missing_roles(store, &a->join);
 	if (a->join.roles != 0) {
 		TRY(rehearse_join(s, a, err));
-		TRY(check_offered(s, a->join.roles, err));
+		TRY(check_grantable(s, a->join.roles, err));
 	}
 	reply->schema = store->schema;
 	if (a->request.join_request.is_preview)

@@ -113,7 +113,7 @@ void server_close_peer(struct peer *p, const struct error *why)
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct peer *p = user;
-	if (p != nullptr && p->state == PEER_OPEN && p->standby.has_offered && m->type == MESSAGE_SUBSCRIBE)
+	if (p != nullptr && p->state == PEER_OPEN && p->standby.has_registered && m->type == MESSAGE_SUBSCRIBE)
 		SERVICES_CALL(reuse_peer, p);
 	if (p != nullptr && p->state != PEER_CLOSING && p->guard->admit(p, m))
 		shares_on_message(p, m);

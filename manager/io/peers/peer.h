@@ -29,7 +29,7 @@ struct standby_place {
 	uint64_t invited_ms; // of the loop
 	bool is_idle; // it has rare pings
 	bool gives_status;
-	bool has_offered; // and has not subscribed since
+	bool has_registered; // and has not subscribed since
 };
 
 struct peer {

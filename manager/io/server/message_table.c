@@ -143,7 +143,7 @@ static void on_transfer_request(struct peer *p, struct message *m)
 
 static void on_cluster_request(struct peer *p, struct message *m)
 {
-	if (standby_links_on_offer(p, m))
+	if (standby_links_on_registration(p, m))
 		return;
 	clock_service_on_sender(p, &m->sender);
 	if (p->has_expired) {

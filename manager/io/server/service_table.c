@@ -35,7 +35,7 @@
 #include "manager/io/health/health_service.h"
 #include "manager/io/services/history_bounds.h"
 #include "manager/io/services/history_watch.h"
-#include "manager/io/services/relay.h"
+#include "manager/io/services/scatter.h"
 #include "manager/io/services/host_reports.h"
 #include "manager/io/services/keys_service.h"
 #include "manager/io/snat/leases_query.h"
@@ -65,7 +65,7 @@ const struct service *const services[] = {
 	&host_reports_hooks,
 	&state_query_hooks,
 	&explain_service_hooks,
-	&relay_hooks,
+	&scatter_hooks,
 	&pending_subscribers_hooks,
 	&copy_reads_hooks,
 	&standby_links_hooks,

@@ -20,7 +20,7 @@
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/roster.h"
-#include "manager/io/services/relay.h"
+#include "manager/io/services/scatter.h"
 
 #define CAPTURE_BYTES_PER_TICK (256 << 10)
 #define CAPTURE_UNREAD_MAX (1u << 20) // then nobody is told to go on
@@ -28,21 +28,21 @@
 #define CAPTURE_GRACE_MS 10000 // for the packets that nodes still have when the time is over
 
 struct capture {
-	struct relay relay;
+	struct scatter scatter;
 	bool has_begun; // at all nodes, and the requester knows it
 	int64_t allowance; // bytes that may come before any node is told to go on
 	uint32_t next; // whose turn that is
 };
 
 // Sends the last message to anantactl, and closes the capture.
-static void finish_capture(struct relay *r)
+static void finish_capture(struct scatter *r)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id };
 	(void)server_send(r->asker, &m);
-	relay_close(r);
+	scatter_close(r);
 }
 
-static void report_no_leader(struct relay *r)
+static void report_no_leader(struct scatter *r)
 {
 	struct error err = {};
 	error_set(&err, ERR_UNAVAILABLE, "the managers have another leader: the capture has ended");
@@ -52,7 +52,7 @@ static void report_no_leader(struct relay *r)
 // ---- messages of nodes ----
 
 // Reports to anantactl that a node sends no more packets, and why.
-static void report_end(struct relay *r, const char *node, const char *why)
+static void report_end(struct scatter *r, const char *node, const char *why)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id };
 	m.capture.more = true;
@@ -63,7 +63,7 @@ static void report_end(struct relay *r, const char *node, const char *why)
 
 // Reports to anantactl once all nodes are capturing, so that a user who waits for this can cause the traffic of
 // interest.
-static void report_begun(struct relay *r)
+static void report_begun(struct scatter *r)
 {
 	struct capture *c = (struct capture *)r;
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id, .capture.more = true };
@@ -75,7 +75,7 @@ static void report_begun(struct relay *r)
 	c->has_begun = true;
 }
 
-static void advance_capture(struct relay *r)
+static void advance_capture(struct scatter *r)
 {
 	report_begun(r);
 	if (r->n_active == 0)
@@ -83,7 +83,7 @@ static void advance_capture(struct relay *r)
 }
 
 // Asks the waiting nodes for their next messages, in round-robin order so that none starves.
-static void let_go_on(struct relay *r)
+static void let_go_on(struct scatter *r)
 {
 	struct capture *c = (struct capture *)r;
 	c->allowance += CAPTURE_BYTES_PER_TICK;
@@ -92,20 +92,20 @@ static void let_go_on(struct relay *r)
 	if (c->allowance <= 0 || conn_queued_bytes(r->asker->conn) >= CAPTURE_UNREAD_MAX)
 		return;
 	for (uint32_t i = 0; i < r->n_sources; i++) {
-		struct relay_source *source = &r->sources[c->next++ % r->n_sources];
+		struct scatter_source *source = &r->sources[c->next++ % r->n_sources];
 		if (source->node == nullptr || !source->waits)
 			continue;
 		source->waits = false;
-		relay_send_step(r, source, CAPTURE_GO_ON);
+		scatter_send_step(r, source, CAPTURE_GO_ON);
 	}
 }
 
-static const struct relay_kind captures = { .size = sizeof(struct capture),
-	                                        .tick = let_go_on,
-	                                        .report_lost = report_end,
-	                                        .advance = advance_capture,
-	                                        .finish = finish_capture,
-	                                        .report_no_leader = report_no_leader };
+static const struct scatter_kind captures = { .size = sizeof(struct capture),
+	                                          .tick = let_go_on,
+	                                          .report_lost = report_end,
+	                                          .advance = advance_capture,
+	                                          .finish = finish_capture,
+	                                          .report_no_leader = report_no_leader };
 
 static int64_t bytes_of(const struct capture_reply *r)
 {
@@ -117,8 +117,8 @@ static int64_t bytes_of(const struct capture_reply *r)
 
 void capture_service_on_reply(struct node *node, struct message *m)
 {
-	struct relay_source *source;
-	struct relay *r = relay_of_reply(node, &captures, m->capture.id, &source);
+	struct scatter_source *source;
+	struct scatter *r = scatter_of_reply(node, &captures, m->capture.id, &source);
 	if (r == nullptr || source->waits)
 		return; // the capture is over, or the node was not asked for more
 	const uint32_t n_packets = m->capture.n_packets;
@@ -135,14 +135,14 @@ void capture_service_on_reply(struct node *node, struct message *m)
 	(void)server_send(r->asker, m);
 	m->capture.n_packets = n_packets; // they are freed with the message
 	if (m->capture.ended[0] != '\0')
-		relay_end_source(r, source);
+		scatter_end_source(r, source);
 	else
 		report_begun(r);
 }
 
 // ---- beginning ----
 
-static int check_request(const struct relay *running, const struct capture_request *r, struct error *err)
+static int check_request(const struct scatter *running, const struct capture_request *r, struct error *err)
 {
 	if (running != nullptr)
 		return error_set(err, ERR_CONFLICT,
@@ -181,7 +181,7 @@ static struct node_name *list_hosts_of(const struct store *store, const struct i
 }
 
 // Begins the capture at the nodes that the request selects. Returns false if none of them is connected.
-static bool begin_at_all(struct relay *r, const struct capture_request *request)
+static bool begin_at_all(struct scatter *r, const struct capture_request *request)
 {
 	struct server *s = r->server;
 	uint32_t n_hosts = 0;
@@ -202,7 +202,7 @@ static bool begin_at_all(struct relay *r, const struct capture_request *request)
 		is_known = true;
 		struct message m = { .type = MESSAGE_CAPTURE_REQUEST, .capture_request = *request };
 		m.capture_request.id = r->id;
-		(void)relay_ask(r, node, &m);
+		(void)scatter_ask(r, node, &m);
 	}
 	return is_known;
 }
@@ -214,9 +214,9 @@ static void add_text(char *buf, size_t size, const char *what, const struct ip_a
 		text_format(buf + used, size - used, "%s%s %s", used > 0 ? ", " : "", what, IP_ADDR_TEXT(addr));
 }
 
-static void report_event(const struct relay *relay, const struct capture_request *r)
+static void report_event(const struct scatter *scatter, const struct capture_request *r)
 {
-	struct server *s = relay->server;
+	struct server *s = scatter->server;
 	const struct ip_addr *first = !ip_addr_is_unspecified(&r->vip)   ? &r->vip
 	                              : !ip_addr_is_unspecified(&r->dip) ? &r->dip
 	                                                                 : &r->client;
@@ -226,22 +226,23 @@ static void report_event(const struct relay *relay, const struct capture_request
 	add_text(what, sizeof what, "DIP", &r->dip);
 	const struct cluster_event e =
 		event_make(EVENT_CAPTURE_BEGUN, IP_ADDR_TEXT(first), "by %s: %s; for %u s, at %u muxes and hosts",
-	               relay->asker->author, what, (r->duration_ms + 999) / 1000, relay->n_active);
+	               scatter->asker->author, what, (r->duration_ms + 999) / 1000, scatter->n_active);
 	event_service_add(s, &e);
-	audit_service_note(s, AUDIT_RECORD, relay->asker->author, conn_peer(relay->asker->conn), e.what, e.object, e.cause);
+	audit_service_note(s, AUDIT_RECORD, scatter->asker->author, conn_peer(scatter->asker->conn), e.what, e.object,
+	                   e.cause);
 }
 
-static int begin_capture(struct peer *p, uint64_t request_id, const struct relay *running,
+static int begin_capture(struct peer *p, uint64_t request_id, const struct scatter *running,
                          const struct capture_request *request, struct error *err)
 {
 	TRY(check_request(running, request, err));
-	struct relay *r =
-		relay_open(&captures, p, request_id, p->server->roster->n, request->duration_ms + CAPTURE_GRACE_MS);
+	struct scatter *r =
+		scatter_open(&captures, p, request_id, p->server->roster->n, request->duration_ms + CAPTURE_GRACE_MS);
 	if (r == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	((struct capture *)r)->allowance = CAPTURE_BYTES_PER_TICK;
 	if (!begin_at_all(r, request)) {
-		relay_close(r);
+		scatter_close(r);
 		return error_set(err, ERR_NOT_FOUND, "%s%s is connected",
 		                 request->node[0] != '\0' ? "no mux or host " : "no mux and no host", request->node);
 	}
@@ -253,10 +254,10 @@ static int begin_capture(struct peer *p, uint64_t request_id, const struct relay
 
 void capture_service_on_request(struct peer *p, uint64_t request_id, const struct capture_request *request)
 {
-	struct relay *running = relay_of_kind(p->server, &captures, nullptr);
+	struct scatter *running = scatter_of_kind(p->server, &captures, nullptr);
 	struct error err = {};
 	if (running != nullptr && p == running->asker && request->step == CAPTURE_END) {
-		relay_end_all(running); // the nodes still send their remaining packets
+		scatter_end_all(running); // the nodes still send their remaining packets
 		return;
 	}
 	if (begin_capture(p, request_id, running, request, &err) != 0)

@@ -8,43 +8,43 @@
 #include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/roster.h"
 #include "manager/io/peers/shares.h"
-#include "manager/io/services/relay.h"
+#include "manager/io/services/scatter.h"
 
 struct listing {
-	struct relay relay;
+	struct scatter scatter;
 	struct account *account; // in which it has a slot
 	struct connection_query query;
 	uint32_t n_tried; // of the query's hosts
 };
 
-static void note_missing(struct relay *r, const char *host, const char *why)
+static void note_missing(struct scatter *r, const char *host, const char *why)
 {
 	const struct sight sight = peer_sight(r->asker);
 	connection_query_note_missing(&((struct listing *)r)->query, &sight, host, why);
 }
 
-static void send_list(struct relay *r)
+static void send_list(struct scatter *r)
 {
 	struct connection_query *q = &((struct listing *)r)->query;
 	connection_query_sort(q);
 	struct message m = { .type = MESSAGE_CONNECTIONS_REPLY, .request_id = r->request_id, .connections = q->reply };
 	(void)server_send(r->asker, &m);
-	relay_close(r);
+	scatter_close(r);
 }
 
 static void ask_host(struct listing *l, const char *name)
 {
-	struct relay *r = &l->relay;
+	struct scatter *r = &l->scatter;
 	const struct sight sight = peer_sight(r->asker);
 	struct node *node = roster_lookup(r->server->roster, ROLE_AGENT, name);
 	struct message m = { .type = MESSAGE_CONNECTIONS_REQUEST };
 	m.connections_request = connection_query_for_host(&l->query, &sight);
 	m.connections_request.id = r->id;
-	if (node == nullptr || !relay_ask(r, node, &m))
+	if (node == nullptr || !scatter_ask(r, node, &m))
 		note_missing(r, name, "it is not connected");
 }
 
-static void ask_next_hosts(struct relay *r)
+static void ask_next_hosts(struct scatter *r)
 {
 	struct listing *l = (struct listing *)r;
 	while (r->n_active < CONNECTIONS_HOSTS_AT_ONCE && l->n_tried < l->query.n_hosts)
@@ -53,24 +53,24 @@ static void ask_next_hosts(struct relay *r)
 		send_list(r);
 }
 
-static void redirect_requester(struct relay *r)
+static void redirect_requester(struct scatter *r)
 {
 	server_send_redirect(r->asker, r->request_id);
 }
 
-static void release_listing(struct relay *r)
+static void release_listing(struct scatter *r)
 {
 	struct listing *l = (struct listing *)r;
 	account_release(l->account, SLOT_STATUS);
 	connection_query_fini(&l->query);
 }
 
-static const struct relay_kind listings = { .size = sizeof(struct listing),
-	                                        .report_lost = note_missing,
-	                                        .advance = ask_next_hosts,
-	                                        .finish = send_list,
-	                                        .report_no_leader = redirect_requester,
-	                                        .release = release_listing };
+static const struct scatter_kind listings = { .size = sizeof(struct listing),
+	                                          .report_lost = note_missing,
+	                                          .advance = ask_next_hosts,
+	                                          .finish = send_list,
+	                                          .report_no_leader = redirect_requester,
+	                                          .release = release_listing };
 
 static struct listing *open_listing(struct peer *p, const struct message *m, struct error *err)
 {
@@ -78,7 +78,7 @@ static struct listing *open_listing(struct peer *p, const struct message *m, str
 	SCOPED(connection_query_fini) struct connection_query query = {};
 	if (connection_query_init(&query, &sight, &m->connections_request, err) != 0)
 		return nullptr;
-	struct listing *l = (struct listing *)relay_open(&listings, p, m->request_id, query.n_hosts, CONNECTIONS_MS);
+	struct listing *l = (struct listing *)scatter_open(&listings, p, m->request_id, query.n_hosts, CONNECTIONS_MS);
 	if (l == nullptr) {
 		error_set(err, ERR_NO_MEMORY, "out of memory");
 		return nullptr;
@@ -93,27 +93,27 @@ void connections_service_on_request(struct peer *p, struct message *m)
 	struct error err = {};
 	struct listing *l = nullptr;
 	uint32_t n_running;
-	(void)relay_of_kind(p->server, &listings, &n_running);
+	(void)scatter_of_kind(p->server, &listings, &n_running);
 	if (n_running >= SERVER_QUERIES_MAX)
 		error_because(&err, REASON_BUSY, "%u lists of connections are being made, which is the limit; try again",
 		              n_running);
 	else
 		l = open_listing(p, m, &err);
 	if (l != nullptr)
-		ask_next_hosts(&l->relay);
+		ask_next_hosts(&l->scatter);
 	else
 		server_send_error(p, m->request_id, &err);
 }
 
 void connections_service_on_reply(struct node *node, struct message *m)
 {
-	struct relay_source *source;
-	struct listing *l = (struct listing *)relay_of_reply(node, &listings, m->connections.id, &source);
+	struct scatter_source *source;
+	struct listing *l = (struct listing *)scatter_of_reply(node, &listings, m->connections.id, &source);
 	if (l == nullptr)
 		return; // too late
 	const struct mono_time began = server_now();
-	const struct sight sight = peer_sight(l->relay.asker);
+	const struct sight sight = peer_sight(l->scatter.asker);
 	connection_query_merge(&l->query, &sight, node->name, &m->connections);
 	account_charge_work(l->account, began);
-	relay_end_source(&l->relay, source);
+	scatter_end_source(&l->scatter, source);
 }

@@ -1,4 +1,4 @@
-// Relays a request for connections to the hosts that may have some, and answers with one merged list.
+// Forwards a request for connections to the hosts that may have some, and answers with one merged list.
 #pragma once
 
 #include "manager/io/service.h"

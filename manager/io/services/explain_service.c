@@ -12,9 +12,9 @@
 #include "manager/io/peers/roster.h"
 #include "manager/io/peers/shares.h"
 
-struct relayed_query {
+struct pending_query {
 	struct server *server;
-	struct relayed_query *next;
+	struct pending_query *next;
 	struct peer *asker; // NULL: gone
 	struct node *asked; // likewise
 	uint64_t request_id; // of the requester
@@ -25,21 +25,21 @@ struct relayed_query {
 };
 
 struct explain_service {
-	struct relayed_query *first;
+	struct pending_query *first;
 	uint32_t n;
 };
 
 static void on_closed(uv_handle_t *handle)
 {
-	struct relayed_query *q = handle->data;
+	struct pending_query *q = handle->data;
 	struct server *s = q->server;
 	memory_free(q);
 	server_release(s);
 }
 
-static void end_query(struct relayed_query *q)
+static void end_query(struct pending_query *q)
 {
-	struct relayed_query **at = &q->server->explains->first;
+	struct pending_query **at = &q->server->explains->first;
 	while (*at != q)
 		at = &(*at)->next;
 	*at = q->next;
@@ -48,7 +48,7 @@ static void end_query(struct relayed_query *q)
 	uv_close((uv_handle_t *)&q->timer, on_closed);
 }
 
-static void refuse_query(struct relayed_query *q, enum error_code code, const char *text)
+static void refuse_query(struct pending_query *q, enum error_code code, const char *text)
 {
 	struct error err = {};
 	error_set(&err, code, "%s", text);
@@ -82,13 +82,13 @@ static struct node *find_node(struct server *s, const struct explain_query *quer
 	return found;
 }
 
-static struct relayed_query *create_query(struct peer *asker, uint64_t request_id, struct node *asked)
+static struct pending_query *create_query(struct peer *asker, uint64_t request_id, struct node *asked)
 {
 	struct server *s = asker->server;
-	struct relayed_query *q = memory_array(1, sizeof *q);
+	struct pending_query *q = memory_array(1, sizeof *q);
 	if (q == nullptr)
 		return nullptr;
-	*q = (struct relayed_query){ .server = s,
+	*q = (struct pending_query){ .server = s,
 		                         .next = s->explains->first,
 		                         .asker = asker,
 		                         .asked = asked,
@@ -124,7 +124,7 @@ static int forward_query(struct peer *p, uint64_t request_id, const struct expla
 	struct node *asked = find_node(p->server, query, err);
 	if (asked == nullptr)
 		return err->code;
-	struct relayed_query *q = create_query(p, request_id, asked);
+	struct pending_query *q = create_query(p, request_id, asked);
 	if (q == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	struct message m = { .type = MESSAGE_EXPLAIN_REQUEST, .request_id = q->asked_id, .explain = admitted };
@@ -143,7 +143,7 @@ void explain_service_on_request(struct peer *p, uint64_t request_id, const struc
 
 void explain_service_on_reply(struct node *node, const struct message *reply)
 {
-	struct relayed_query *q = node->server->explains->first;
+	struct pending_query *q = node->server->explains->first;
 	while (q != nullptr && (q->asked_id != reply->request_id || q->asked != node))
 		q = q->next;
 	if (q == nullptr)
@@ -163,7 +163,7 @@ void explain_service_on_reply(struct node *node, const struct message *reply)
 
 static void forget_peer(struct peer *p)
 {
-	for (struct relayed_query *q = p->server->explains->first, *next; q != nullptr; q = next) {
+	for (struct pending_query *q = p->server->explains->first, *next; q != nullptr; q = next) {
 		next = q->next;
 		if (q->asker == p)
 			q->asker = nullptr;

@@ -69,7 +69,7 @@ static void accept_status(struct peer *p)
 	p->standby.gives_status = true;
 }
 
-// ---- offers ----
+// ---- registrations ----
 
 static void stand_by(struct peer *p, bool is_urgent)
 {
@@ -82,28 +82,29 @@ static void stand_by(struct peer *p, bool is_urgent)
 	p->standby.is_idle = !p->standby.gives_status;
 }
 
-static void accept_offer(struct peer *p, const struct message *m)
+static void accept_registration(struct peer *p, const struct message *m)
 {
 	end_status(p);
 	if (m->accepts_copy)
 		accept_status(p);
 	if (m->standby)
 		stand_by(p, m->is_urgent);
-	p->standby.has_offered = true;
+	p->standby.has_registered = true;
 	if (p->standby.gives_status)
 		conn_set_liveness(p->conn, CONN_PING_MS, CONN_SUBSCRIBER_DEAD_MS);
 	else if (p->standby.is_idle)
 		conn_set_liveness(p->conn, CONN_STANDBY_PING_MS, CONN_STANDBY_DEAD_MS);
 }
 
-bool standby_links_on_offer(struct peer *p, const struct message *m)
+bool standby_links_on_registration(struct peer *p, const struct message *m)
 {
 	const enum identity_role role = p->certificate.identity.role;
 	if ((role != IDENTITY_MUX && role != IDENTITY_AGENT) || (!m->standby && !m->accepts_copy))
 		return false;
-	if (p->state != PEER_OPEN || p->standby.invited_ms != 0) // the invitation has crossed the offer, and answers it
+	if (p->state != PEER_OPEN ||
+	    p->standby.invited_ms != 0) // the invitation has crossed the registration, and answers it
 		return true;
-	accept_offer(p, m);
+	accept_registration(p, m);
 	(void)conn_send(p->conn, &(struct message){ .type = MESSAGE_CLUSTER_REPLY,
 	                                            .request_id = m->request_id,
 	                                            .standby = m->standby,
@@ -122,7 +123,7 @@ static void end_standby(struct peer *p)
 static void on_reuse(struct peer *p)
 {
 	end_standby(p);
-	p->standby.has_offered = false;
+	p->standby.has_registered = false;
 	conn_set_liveness(p->conn, CONN_PING_MS, CONN_DEAD_MS);
 }
 

@@ -1,6 +1,6 @@
 // The manager's ends of the nodes' standby links (common/io/rpc/manager_link_standby.c).
 //
-//   offered --> standing by --this manager leads--> invited --Subscribe--> a subscription like any other
+//   registered --> standing by --this manager leads--> invited --Subscribe--> a subscription like any other
 //
 // A new leader invites muxes first, then agents whose VMs wait for ports, then the other agents. At most
 // STANDBY_WINDOW are on their way to a subscription at a time, so the loop keeps time for other work. Without a leader,
@@ -14,8 +14,8 @@
 
 extern const struct service standby_links_hooks;
 
-// Answers a node's offer of a standby link or of its status. Returns false if the message is not such an offer.
-bool standby_links_on_offer(struct peer *p, const struct message *m);
+// Answers a node's registration for a standby link or for status requests. Returns false for any other message.
+bool standby_links_on_registration(struct peer *p, const struct message *m);
 
 // Sends the next invitations if this manager leads. Call it in each loop iteration in which the leadership is sure.
 void standby_links_invite(struct server *s);

@@ -4,7 +4,7 @@
 
 #include "manager/io/service.h"
 
-// Relays an operator's request to move a VIP to its active mux, and answers the operator.
+// Forwards an operator's request to move a VIP to its active mux, and answers the operator.
 void vip_moves_on_request(struct peer *p, struct message *m);
 
 extern const struct service vip_moves_hooks;

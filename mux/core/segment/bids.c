@@ -12,7 +12,7 @@ bool bid_may_serve(const struct bid *bid)
 bool bid_equal(const struct bid *a, const struct bid *b)
 {
 	return a->tag == b->tag && a->flags == b->flags && a->shortfall == b->shortfall && a->contact == b->contact &&
-	       a->offer == b->offer && (a->age_ms == BID_NEVER) == (b->age_ms == BID_NEVER);
+	       a->nomination == b->nomination && (a->age_ms == BID_NEVER) == (b->age_ms == BID_NEVER);
 }
 
 // A mux that has just returned may not know its own faults yet, and may bring a leader that has written the other off.

@@ -22,7 +22,7 @@ enum bid_flag {
 enum contact_grade : uint8_t { CONTACT_NONE, CONTACT_NEIGHBOR, CONTACT_ROUTER, CONTACT_GRADES };
 
 // Why an active mux asks a hello's receiver to take the VIP.
-enum offer : uint8_t { OFFER_NONE, OFFER_OPERATOR, OFFER_PREFERRED, OFFER_RESTARTED };
+enum nomination : uint8_t { NOMINATION_NONE, NOMINATION_OPERATOR, NOMINATION_PREFERRED, NOMINATION_RESTARTED };
 
 struct bid {
 	uint32_t tag; // the low half of election_hash
@@ -32,7 +32,7 @@ struct bid {
 	uint8_t flags;
 	enum shortfall shortfall; // of the whole service
 	enum contact_grade contact;
-	enum offer offer;
+	enum nomination nomination;
 };
 
 // One page of a mux's bids, which are in the order of their VIPs' addresses.
@@ -52,7 +52,7 @@ enum hello_level : uint8_t { HELLO_OUT, HELLO_DRAINING, HELLO_SERVING };
 struct bidder {
 	struct bid bid;
 	enum hello_level level;
-	bool is_invited; // by an offer
+	bool is_invited; // by a nomination
 	uint64_t hash; // of the mux and the VIP
 };
 

@@ -56,7 +56,7 @@ struct bid_wire {
 	be32 tag;
 	be32 age_ms;
 	uint8_t flags;
-	uint8_t values; // two bits each, from the lowest: shortfall, contact, offer
+	uint8_t values; // two bits each, from the lowest: shortfall, contact, nomination
 } PACKED;
 
 enum { SHORT_TAG_BYTES = 4, BIDS_BYTES_MAX = sizeof(struct bids_wire) + BIDS_PER_PAGE * sizeof(struct bid_wire) };
@@ -114,7 +114,7 @@ static uint32_t write_bids(const struct hello *h, const struct cluster_key *key,
 	at += sizeof head;
 	for (const struct bid *bid = b->items; bid < b->items + b->n; bid++) {
 		const struct bid_wire w = { be32_from(bid->tag), be32_from(bid->age_ms), bid->flags,
-			                        (uint8_t)(bid->shortfall | bid->contact << 2 | bid->offer << 4) };
+			                        (uint8_t)(bid->shortfall | bid->contact << 2 | bid->nomination << 4) };
 		memcpy(hello + at, &w, sizeof w);
 		at += sizeof w;
 	}
@@ -170,7 +170,7 @@ static bool read_bids(const uint8_t *hello, uint32_t n_bytes, const struct clust
 			                                       .flags = w.flags,
 			                                       .shortfall = w.values & 3,
 			                                       .contact = w.values >> 2 & 3,
-			                                       .offer = w.values >> 4 & 3 };
+			                                       .nomination = w.values >> 4 & 3 };
 	}
 	return true;
 }

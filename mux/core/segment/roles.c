@@ -238,7 +238,7 @@ static void update_bid(const struct roles *r, struct role *role, const struct ro
 		                      .flags = flags,
 		                      .shortfall = (uint8_t)s->shortfall,
 		                      .contact = (uint8_t)contact,
-		                      .offer = (uint8_t)role->succession.offer };
+		                      .nomination = (uint8_t)role->succession.nomination };
 	role->bid.age_ms = age_of(role, now);
 }
 
@@ -256,7 +256,7 @@ void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, uint32_t
 	for (uint32_t i = 0; i < ret_bids->n; i++) {
 		ret_bids->items[i] = roles[i].bid;
 		ret_bids->items[i].age_ms = age_of(&roles[i], now);
-		ret_bids->items[i].offer = (uint8_t)succession_offer_to(&roles[i].succession, peer);
+		ret_bids->items[i].nomination = (uint8_t)succession_nomination_of(&roles[i].succession, peer);
 	}
 }
 
@@ -264,7 +264,7 @@ void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, uint32_t
 
 struct rivals {
 	bool lacks_bid; // a live peer has the VIP, and ranks without bids
-	bool has_offer;
+	bool has_nomination;
 	struct peer_bid active;
 	const struct election_peer *preferred;
 };
@@ -279,7 +279,7 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 			rivals.lacks_bid |= p->is_alive && election_peer_has(p, claim_for_election(role->claim));
 			continue;
 		}
-		rivals.has_offer |= bid->offer != OFFER_NONE;
+		rivals.has_nomination |= bid->nomination != NOMINATION_NONE;
 		if (bid_has(bid, BID_STEADY))
 			rivals.preferred = p;
 		if (bid_has(bid, BID_ACTIVE))
@@ -290,18 +290,18 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 	return rivals;
 }
 
-static bool has_best_bid(const struct roles *r, const struct role *role, bool has_offer, struct mono_time now)
+static bool has_best_bid(const struct roles *r, const struct role *role, bool has_nomination, struct mono_time now)
 {
 	const struct election *e = r->election;
 	const uint64_t vip_hash = role->claim->hash;
-	const struct bidder own = { role->bid, (uint8_t)e->level, has_offer, hash_mix64(vip_hash ^ e->hash) };
+	const struct bidder own = { role->bid, (uint8_t)e->level, has_nomination, hash_mix64(vip_hash ^ e->hash) };
 	if (e->level == HELLO_OUT || role->claim->service.is_barred || bid_has(&role->bid, BID_ABSTAINS))
 		return false;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : nullptr;
 		if (bid == nullptr || bid_has(bid, BID_ABSTAINS) || (role->is_active && !bid_has(bid, BID_ACTIVE)))
 			continue;
-		const bool is_invited = succession_offer_to(&role->succession, &p->addr) != OFFER_NONE;
+		const bool is_invited = succession_nomination_of(&role->succession, &p->addr) != NOMINATION_NONE;
 		struct bidder other = { *bid, p->last.level, is_invited, hash_mix64(vip_hash ^ p->hash) };
 		other.bid.age_ms = add_age(bid->age_ms, p->bids_at, now);
 		if (!bidder_wins(&own, &other))
@@ -393,7 +393,7 @@ static bool step_role(struct roles *r, struct role *role, struct mono_time now)
 	const bool goes_by_bids = !rivals.lacks_bid && !role->claim->is_local && role->claim->state != CLAIM_KEPT;
 	bool is_active;
 	if (goes_by_bids) {
-		is_active = !must_leave_to_anchor(r, &s) && has_best_bid(r, role, rivals.has_offer, now);
+		is_active = !must_leave_to_anchor(r, &s) && has_best_bid(r, role, rivals.has_nomination, now);
 	} else {
 		claim_set_role(role->claim, r->election, CLAIM_NO_ROLE);
 		is_active = claim_find_hold(role->claim, r->election) != HOLD_NONE;
@@ -455,7 +455,7 @@ bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip
 	}
 	if (election_lookup(s.home->election, peer) == nullptr)
 		return false;
-	succession_offer(&s.anchor->succession, OFFER_OPERATOR, peer, now);
+	succession_nominate(&s.anchor->succession, NOMINATION_OPERATOR, peer, now);
 	return true;
 }
 

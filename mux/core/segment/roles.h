@@ -70,11 +70,11 @@ const struct role *roles_lookup(const struct roles *r, const struct ip_addr *vip
 // which it is due again.
 struct mono_time roles_step(struct roles *r, struct mono_time now);
 
-// Writes a page of this mux's bids for a hello to `peer`, with any offers to that peer.
+// Writes a page of this mux's bids for a hello to `peer`, with any nominations of that peer.
 void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, uint32_t page, struct mono_time now,
                      struct bids *ret_bids);
 
-// Offers the VIP's whole service to a peer, once. If `peer` is the mux's own address, it ends the mux's cover instead.
+// Nominates a peer for the VIP's whole service, once. If `peer` is the mux's own address, it ends its cover instead.
 // Returns false if this mux is not active, or if `peer` is no peer in the anchor's address family.
 bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip_addr *peer, struct mono_time now);
 

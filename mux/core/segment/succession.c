@@ -29,7 +29,7 @@ void succession_on_active_peer(struct succession *s, struct peer_bid active)
 static enum move_cause find_cause(const struct succession *s, struct peer_bid former, enum hello_level level,
                                   const struct bid *own)
 {
-	static const enum move_cause of_offer[] = { MOVED_ELECTED, MOVED_OPERATOR, MOVED_PREFERRED, MOVED_RESTARTED };
+	static const enum move_cause of_nomination[] = { MOVED_ELECTED, MOVED_OPERATOR, MOVED_PREFERRED, MOVED_RESTARTED };
 	const struct election_peer *p = former.peer;
 	const struct bid *bid = former.bid;
 	if (ip_addr_is_unspecified(&s->former))
@@ -46,9 +46,9 @@ static enum move_cause find_cause(const struct succession *s, struct peer_bid fo
 		return MOVED_ELECTED;
 	if (bid_has(own, BID_NEW) && bid_has(bid, BID_NEW))
 		return MOVED_NOT;
-	if (bid->offer == OFFER_NONE && bid->shortfall > own->shortfall)
+	if (bid->nomination == NOMINATION_NONE && bid->shortfall > own->shortfall)
 		return bid_has(bid, BID_AWAITS_AGENT) ? MOVED_AGENT : MOVED_BACKEND;
-	return of_offer[bid->offer];
+	return of_nomination[bid->nomination];
 }
 
 void succession_on_takeover(struct succession *s, struct peer_bid former, enum hello_level level, const struct bid *own,
@@ -77,11 +77,12 @@ void succession_on_step_down(struct succession *s, const struct election *e, con
 	*s = (struct succession){ .move = move };
 }
 
-void succession_offer(struct succession *s, enum offer offer, const struct ip_addr *to, struct mono_time now)
+void succession_nominate(struct succession *s, enum nomination nomination, const struct ip_addr *to,
+                         struct mono_time now)
 {
-	s->offer = offer;
-	s->offered_to = *to;
-	s->offer_ends = mono_add_us(now, SUCCESSION_OFFER_US);
+	s->nomination = nomination;
+	s->nominee = *to;
+	s->nomination_ends = mono_add_us(now, SUCCESSION_NOMINATION_US);
 }
 
 // True: the former holder has restarted, and is to get the VIP back.
@@ -93,7 +94,7 @@ static bool follow_former(struct succession *s, struct peer_bid former, struct m
 		return false;
 	const struct bids *bids = &p->last.bids;
 	if (bid == nullptr || bid_has(bid, BID_ACTIVE))
-		return s->offer == OFFER_RESTARTED;
+		return s->nomination == NOMINATION_RESTARTED;
 	s->is_apart = false;
 	const bool has_rebooted = bids->boot_id != s->boot_id;
 	const bool has_restarted = s->cause == MOVED_AGENT || bids->process_id != s->process_id;
@@ -107,13 +108,13 @@ void succession_step(struct succession *s, struct peer_bid former, const struct 
                      const struct election_peer *preferred, struct mono_time now)
 {
 	const bool returns = follow_former(s, former, now);
-	if (s->offer == OFFER_OPERATOR && mono_is_before(now, s->offer_ends))
+	if (s->nomination == NOMINATION_OPERATOR && mono_is_before(now, s->nomination_ends))
 		return;
-	s->offer = OFFER_NONE;
+	s->nomination = NOMINATION_NONE;
 	if (bid_has(own, BID_PREFERRED) || bid_has(own, BID_HAS_ANCHOR))
 		return;
 	if (preferred != nullptr)
-		succession_offer(s, OFFER_PREFERRED, &preferred->addr, now);
+		succession_nominate(s, NOMINATION_PREFERRED, &preferred->addr, now);
 	else if (returns)
-		succession_offer(s, OFFER_RESTARTED, &s->former, now);
+		succession_nominate(s, NOMINATION_RESTARTED, &s->former, now);
 }

@@ -1,4 +1,4 @@
-// From whom this mux has taken a VIP and why, and to whom it offers the VIP (roles.h).
+// From whom this mux has taken a VIP and why, and whom it nominates to take the VIP (roles.h).
 //
 // A mux *covers* for a holder that may only be restarting, and returns the VIP to it, because behind a filter the open
 // connections survive only there. Pure.
@@ -7,7 +7,7 @@
 #include "mux/core/segment/election.h"
 
 #define SUCCESSION_COVER_US 15000000
-#define SUCCESSION_OFFER_US 2000000 // an operator's offer lapses after this time
+#define SUCCESSION_NOMINATION_US 2000000 // an operator's nomination lapses after this time
 
 enum move_cause {
 	MOVED_NOT,
@@ -38,9 +38,9 @@ struct succession {
 	bool is_reported;
 	enum move_cause cause;
 	struct mono_time covers_until;
-	enum offer offer;
-	struct ip_addr offered_to;
-	struct mono_time offer_ends;
+	enum nomination nomination;
+	struct ip_addr nominee;
+	struct mono_time nomination_ends;
 	struct role_move move; // the owner reports it, and clears it
 };
 
@@ -66,18 +66,19 @@ void succession_confirm(struct succession *s, const struct election *e);
 // the two muxes were apart.
 void succession_on_step_down(struct succession *s, const struct election *e, const struct election_peer *winner);
 
-// Renews or ends the offer and the cover of an active mux. `preferred` is a peer with BID_STEADY, or NULL.
+// Renews or ends the nomination and the cover of an active mux. `preferred` is a peer with BID_STEADY, or NULL.
 void succession_step(struct succession *s, struct peer_bid former, const struct bid *own,
                      const struct election_peer *preferred, struct mono_time now);
 
-void succession_offer(struct succession *s, enum offer offer, const struct ip_addr *to, struct mono_time now);
+void succession_nominate(struct succession *s, enum nomination nomination, const struct ip_addr *to,
+                         struct mono_time now);
 
 static inline bool succession_covers(const struct succession *s, struct mono_time now)
 {
 	return mono_is_before(now, s->covers_until);
 }
 
-static inline enum offer succession_offer_to(const struct succession *s, const struct ip_addr *peer)
+static inline enum nomination succession_nomination_of(const struct succession *s, const struct ip_addr *peer)
 {
-	return ip_addr_equal(&s->offered_to, peer) ? s->offer : OFFER_NONE;
+	return ip_addr_equal(&s->nominee, peer) ? s->nomination : NOMINATION_NONE;
 }

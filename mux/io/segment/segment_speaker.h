@@ -51,7 +51,7 @@ void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader);
 // Copies the moves that the speaker keeps for a leader into the status.
 void segment_speaker_list_moves(const struct segment_speaker *s, struct announce_status *status);
 
-// Offers a VIP to the mux that the request names, by roles_hand_over. The requester learns the result from the muxes'
+// Nominates the requested mux for a VIP, by roles_hand_over. The requester learns the result from the muxes'
 // statuses.
 void segment_speaker_hand_over(struct segment_speaker *s, const struct vip_move *request);
 

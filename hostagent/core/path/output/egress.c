@@ -76,15 +76,16 @@ void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, con
 		const struct dip_wall *d = walls_find_dip(a->config->walls, senders[i].dip);
 		const uint32_t n_packets = p->segment_bytes != 0 ? p->in.n_packets : 1;
 		const uint32_t n_bytes = p->len - ETH_BYTES + (n_packets > 1 ? (n_packets - 1) * p->in.header_bytes : 0);
-		const struct shaper_offer offer = { .lane = shaper_lane_of(senders[i].port, addr_ref_is_ip6(senders[i].dip)),
-			                                .prices = { d->packet_price, d->bits_price },
-			                                .n_packets = n_packets,
-			                                .n_bytes = n_bytes };
-		if (shaper_pass(&a->shaper, &offer, a->now))
+		const struct shaper_request request = { .lane =
+			                                        shaper_lane_of(senders[i].port, addr_ref_is_ip6(senders[i].dip)),
+			                                    .prices = { d->packet_price, d->bits_price },
+			                                    .n_packets = n_packets,
+			                                    .n_bytes = n_bytes };
+		if (shaper_pass(&a->shaper, &request, a->now))
 			continue;
-		const enum drop_reason reason = shaper_refusal(&a->shaper, offer.lane);
+		const enum drop_reason reason = shaper_refusal(&a->shaper, request.lane);
 		if (reason == DROP_NONE) {
-			p->hold_slot = (uint16_t)(1 + offer.lane);
+			p->hold_slot = (uint16_t)(1 + request.lane);
 			continue;
 		}
 		p->verdict = AGENT_DROP;

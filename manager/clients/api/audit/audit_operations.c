@@ -5,7 +5,7 @@
 
 static int add_to_window(const char *key, const char *line, json_t *record, void *window, struct error *err)
 {
-	audit_window_offer(window, key, record, strlen(line));
+	audit_window_consider(window, key, record, strlen(line));
 	return 0;
 }
 

@@ -38,7 +38,7 @@ static void trim(struct audit_window *w)
 	}
 }
 
-void audit_window_offer(struct audit_window *w, const char *key, json_t *record, size_t n_bytes)
+void audit_window_consider(struct audit_window *w, const char *key, json_t *record, size_t n_bytes)
 {
 	if (strcmp(key, w->wanted->first) == 0 && w->n_skipped++ < w->n_before)
 		return;

@@ -25,7 +25,7 @@ NODISCARD int audit_window_init(struct audit_window *w, struct audit_page *wante
 
 // Inserts a record if it belongs on the page, and then takes a reference to the record. `key` must be one of the keys
 // that w->wanted selects.
-void audit_window_offer(struct audit_window *w, const char *key, json_t *record, size_t n_bytes);
+void audit_window_consider(struct audit_window *w, const char *key, json_t *record, size_t n_bytes);
 
 // Frees the window, and returns its Page.
 json_t *audit_window_finish(struct audit_window *w);

@@ -216,7 +216,7 @@ static void name_other_vips(struct api_call *call, struct findings *f)
 		findings_name_vips(f, &call->troubled);
 }
 
-static bool is_copy_offered(const struct cluster_view *view)
+static bool is_copy_available(const struct cluster_view *view)
 {
 	for (uint32_t i = 0; i < view->n; i++)
 		if (view->items[i].offers_copy)
@@ -231,7 +231,7 @@ static int ask_state(struct gathering *g, struct api_call *call, enum gather_ext
 		client_accept_copy(call->client, false);
 		return ask_leader(g, call, extent);
 	}
-	if (!is_copy_offered(g->managers))
+	if (!is_copy_available(g->managers))
 		return 0;
 	client_accept_copy(call->client, true);
 	TRY(ask_leader(g, call, GATHER_ALL));

@@ -309,7 +309,7 @@ static void on_answer(const struct join_reply *reply, const struct error *failur
 		end_round(id, failure);
 }
 
-static void read_offer(struct kube_identity *id)
+static void read_secret_token(struct kube_identity *id)
 {
 	char before[KUBE_MANAGERS_TEXT_BYTES];
 	if (!kube_record_read_token(id->secret, &id->token, &id->mounted.managers) || !pod_is_of_site())
@@ -331,7 +331,7 @@ static void on_read(const struct kube_reply *reply, void *user)
 	else if (reply->error.code != ERR_NOT_FOUND)
 		error_set(&id->unread, reply->error.code, "cannot read the Secret " KUBE_IDENTITY_SECRET ": %s",
 		          reply->error.text);
-	read_offer(id);
+	read_secret_token(id);
 	const char *version = kube_record_text(json_object_get(id->secret, "metadata"), "resourceVersion");
 	if (id->record == nullptr || (id->secret != nullptr && strcmp(version, id->version) != 0)) {
 		text_copy(id->version, sizeof id->version, version);

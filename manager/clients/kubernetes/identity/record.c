@@ -31,12 +31,12 @@ bool kube_record_read_token(const json_t *secret, struct token_text *token, stru
 {
 	static const char *const keys[] = { KUBE_SECRET_CONTROLLER_TOKEN, KUBE_IDENTITY_TOKEN_MANAGERS };
 	json_auto_t *texts = decode_keys(secret, keys, countof(keys));
-	struct token_text offered;
+	struct token_text parsed;
 	struct kube_managers listed = {};
-	const bool has_token = token_text_parse(kube_record_text(texts, keys[0]), &offered, &(struct error){}) == 0 &&
+	const bool has_token = token_text_parse(kube_record_text(texts, keys[0]), &parsed, &(struct error){}) == 0 &&
 	                       kube_managers_parse(kube_record_text(texts, keys[1]), &listed, nullptr) == 0;
 	if (has_token) {
-		*token = offered;
+		*token = parsed;
 		*managers = listed;
 	}
 	return has_token;

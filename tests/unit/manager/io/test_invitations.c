@@ -13,7 +13,7 @@ enum { N_NODES = STANDBY_WINDOW + 20 };
 static struct inner_manager m;
 static struct standing_node {
 	struct conn *conn;
-	struct message offer;
+	struct message registration;
 	bool is_invited;
 	bool is_asked_to_renew;
 	bool has_state;
@@ -25,7 +25,7 @@ static uint32_t n_nodes, n_answered, n_invited;
 static void on_open(struct conn *c, void *user)
 {
 	conn_set_liveness(c, CONN_STANDBY_PING_MS, CONN_STANDBY_DEAD_MS);
-	ck_assert_int_eq(conn_send(c, &((struct standing_node *)user)->offer), 0);
+	ck_assert_int_eq(conn_send(c, &((struct standing_node *)user)->registration), 0);
 }
 
 static void on_message(struct conn *c, struct message *message, void *user)
@@ -47,7 +47,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	((struct standing_node *)user)->conn = NULL;
 }
 
-static struct standing_node *stand_by(const char *identity, struct message offer)
+static struct standing_node *stand_by(const char *identity, struct message registration)
 {
 	static const struct conn_handler handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
 	struct standing_node *n = &nodes[n_nodes++];
@@ -55,9 +55,9 @@ static struct standing_node *stand_by(const char *identity, struct message offer
 	const struct conn_config config = {
 		.address = m.cluster.managers[0].api, .credentials = credentials, .handler = &handler, .user = n
 	};
-	n->offer = offer;
-	n->offer.type = MESSAGE_CLUSTER_REQUEST;
-	n->offer.request_id = 1;
+	n->registration = registration;
+	n->registration.type = MESSAGE_CLUSTER_REQUEST;
+	n->registration.request_id = 1;
 	ck_assert_int_eq(conn_connect(&m.loop, &config, &n->conn, &(struct error){ 0 }), 0);
 	credentials_unref(credentials);
 	RUN_UNTIL(&m.loop, n_answered == n_nodes);

@@ -5,8 +5,8 @@
 #include "common/base/memory.h"
 #include "common/base/scope.h"
 
-// A Service offers its address to a pod.
-struct offer {
+// A Service that selects a pod, with the rule that would give the pod its address.
+struct match {
 	struct egress_rule rule;
 	const struct egress_fact *service;
 };
@@ -46,7 +46,7 @@ static const struct ip_addr *source_for(const struct egress_fact *service, const
 	return nullptr;
 }
 
-static uint32_t collect_offers(const struct egress_facts *f, struct offer *offers)
+static uint32_t collect_matches(const struct egress_facts *f, struct match *matches)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < f->lists[EGRESS_SLICES].n; i++) {
@@ -56,17 +56,17 @@ static uint32_t collect_offers(const struct egress_facts *f, struct offer *offer
 			const struct ip_prefix *pod = &slice->prefixes[j];
 			const struct ip_addr *source = source_for(service, &pod->addr);
 			if (source != nullptr && is_pod_of(f, pod, slice->namespace))
-				offers[n++] = (struct offer){ { pod->addr, *source }, service };
+				matches[n++] = (struct match){ { pod->addr, *source }, service };
 		}
 	}
 	return n;
 }
 
 // Kubernetes records ages in whole seconds, so the name often decides.
-static int compare_offers(const void *first, const void *second)
+static int compare_matches(const void *first, const void *second)
 {
-	const struct offer *a = first;
-	const struct offer *b = second;
+	const struct match *a = first;
+	const struct match *b = second;
 	const int order = ip_addr_compare(&a->rule.pod, &b->rule.pod);
 	if (order != 0)
 		return order;
@@ -79,16 +79,16 @@ static bool plan_rules(const struct egress_facts *f, struct egress_plan *plan)
 {
 	const uint32_t most = count_prefixes(&f->lists[EGRESS_SLICES]);
 	plan->rules = memory_array(most, sizeof *plan->rules);
-	SCOPED_MEMORY struct offer *offers = plan->rules != nullptr ? memory_array(most, sizeof *offers) : nullptr;
-	if (offers == nullptr)
+	SCOPED_MEMORY struct match *matches = plan->rules != nullptr ? memory_array(most, sizeof *matches) : nullptr;
+	if (matches == nullptr)
 		return false;
-	const uint32_t n = collect_offers(f, offers);
-	qsort(offers, n, sizeof *offers, compare_offers);
+	const uint32_t n = collect_matches(f, matches);
+	qsort(matches, n, sizeof *matches, compare_matches);
 	for (uint32_t i = 0; i < n;) {
-		const struct egress_rule *best = &offers[i].rule;
+		const struct egress_rule *best = &matches[i].rule;
 		bool is_contested = false;
-		for (; i < n && ip_addr_equal(&offers[i].rule.pod, &best->pod); i++)
-			is_contested |= !ip_addr_equal(&offers[i].rule.source, &best->source);
+		for (; i < n && ip_addr_equal(&matches[i].rule.pod, &best->pod); i++)
+			is_contested |= !ip_addr_equal(&matches[i].rule.source, &best->source);
 		plan->rules[plan->n_rules++] = *best;
 		plan->n_contested += is_contested;
 	}

@@ -100,12 +100,12 @@ static bool is_needed_for(const struct site_muxes *all, const struct site_mux *m
 	if (!find_grades(all->state, mux, vip, &unmatched))
 		return true;
 	for (const struct site_mux *other = all->items; other < all->items + all->n; other++) {
-		struct grades offered;
-		if (!may_substitute(all, other, mux) || !find_grades(all->state, other, vip, &offered))
+		struct grades substitute;
+		if (!may_substitute(all, other, mux) || !find_grades(all->state, other, vip, &substitute))
 			continue;
-		if (offered.segment >= unmatched.segment)
+		if (substitute.segment >= unmatched.segment)
 			unmatched.segment = 0;
-		if (offered.route >= unmatched.route)
+		if (substitute.route >= unmatched.route)
 			unmatched.route = 0;
 		if (unmatched.segment + unmatched.route == 0)
 			return false;

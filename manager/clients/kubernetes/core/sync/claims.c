@@ -53,7 +53,7 @@ bool sync_is_published(const struct sync_group *g, enum kube_family f)
 	for (struct sync_link *l = g->members.first; vip != nullptr && l != nullptr; l = l->next) {
 		const struct sync_entry *e = sync_member(l);
 		if (e->is_wanted && sync_service_has_family(e->service, f) &&
-		    (sync_service_claims(e->service, &vip->vip) || ip_addr_equal(&e->offered[f], &vip->vip)))
+		    (sync_service_claims(e->service, &vip->vip) || ip_addr_equal(&e->unconfirmed[f], &vip->vip)))
 			return true;
 	}
 	return false;

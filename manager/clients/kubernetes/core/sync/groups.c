@@ -66,7 +66,7 @@ static void drop_vip(struct kube_sync *s, struct sync_group *g, enum kube_family
 	slot->vip = nullptr;
 	slot->serving = SERVING_UNKNOWN;
 	sync_slot_forget_refusals(slot);
-	sync_swap_offer(s, slot, nullptr);
+	sync_set_blocked_move(s, slot, nullptr);
 }
 
 void sync_group_remove(struct kube_sync *s, struct sync_group *g)

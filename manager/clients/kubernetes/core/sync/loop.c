@@ -210,7 +210,7 @@ static void settle_group(struct kube_sync *s, struct sync_group *g, const struct
 	g->stuck = nullptr;
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct sync_change *c = &plan->changes[f];
-		sync_swap_offer(s, &g->slots[f], c->blocked_move);
+		sync_set_blocked_move(s, &g->slots[f], c->blocked_move);
 		if (c->stuck != nullptr)
 			g->stuck = c->stuck;
 		else if (c->refusal == nullptr && sync_is_published(g, f))

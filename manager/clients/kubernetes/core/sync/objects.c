@@ -184,7 +184,7 @@ static void replace_service(struct kube_sync *s, const struct kube_meta *meta, c
 		join_group(s, e, nullptr);
 	// A list may repeat the version that a write is still about to replace.
 	if (e->service == nullptr || strcmp(e->service->meta.version, meta->version) != 0)
-		memset(e->offered, 0, sizeof e->offered);
+		memset(e->unconfirmed, 0, sizeof e->unconfirmed);
 	if (adds_port(e->service, service))
 		e->port_edit = ++s->n_port_edits;
 	e->service = service;

@@ -121,7 +121,7 @@ struct sync_entry {
 	bool is_being_written;
 	bool has_changed; // since the last write began
 	struct sync_health health;
-	struct ip_addr offered[KUBE_FAMILIES]; // by a write whose result the watch has not brought
+	struct ip_addr unconfirmed[KUBE_FAMILIES]; // by a write whose result the watch has not brought
 };
 
 struct sync_source {
@@ -278,8 +278,8 @@ void sync_sharing_name(const struct kube_sync *s, const struct sync_entry *e, ch
 
 // ---- swaps.c ----
 
-// Offers the slot's address to the VIPs that could make room for this document. NULL withdraws the offer.
-void sync_swap_offer(struct kube_sync *s, struct sync_slot *slot, const struct vip_config *moved);
+// Notes a move that waits for an address, so that the slot may swap with a VIP that has it. NULL clears the move.
+void sync_set_blocked_move(struct kube_sync *s, struct sync_slot *slot, const struct vip_config *moved);
 
 // ---- checks.c ----
 

@@ -36,7 +36,7 @@ static struct kube_member member_of(const struct sync_entry *e)
 	};
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct ip_addr *addr = sync_status_addr(e->service, f);
-		m.addrs[f] = addr != nullptr && ip_addr_is_unspecified(&e->offered[f]) ? *addr : e->offered[f];
+		m.addrs[f] = addr != nullptr && ip_addr_is_unspecified(&e->unconfirmed[f]) ? *addr : e->unconfirmed[f];
 	}
 	return m;
 }
@@ -250,7 +250,7 @@ static void plan_move(const struct planner *p, const struct vip_config *moved)
 	sync_has_memory(p->sync, p->change->blocked_move != nullptr);
 	const uint32_t n = sync_swap_find(p->sync, p->slot, moved, partners);
 	if (n == 0) {
-		// A busy partner is about to offer its address again, and the refusal is not worth reporting then.
+		// A busy partner is about to note its blocked move again, and the refusal is not worth reporting then.
 		const struct sync_refusal *refusal = p->slot->refusals[ATTEMPT_SWAP];
 		const struct sync_group *partner = refusal != nullptr ? sync_holder(p->sync, &refusal->vip->vip) : nullptr;
 		if (partner != nullptr && !sync_group_is_settled(partner))

@@ -9,7 +9,7 @@ struct step {
 	uint32_t before;
 };
 
-void sync_swap_offer(struct kube_sync *s, struct sync_slot *slot, const struct vip_config *moved)
+void sync_set_blocked_move(struct kube_sync *s, struct sync_slot *slot, const struct vip_config *moved)
 {
 	vip_config_destroy(slot->blocked_move);
 	slot->blocked_move = moved != nullptr ? vip_config_clone(moved) : nullptr;
@@ -43,7 +43,7 @@ static uint32_t find_cycle(const struct kube_sync *s, const struct vip_config *m
 		const struct vip_config *wanted = i == 0 ? moved : steps[i].slot->blocked_move;
 		for (struct sync_link *l = s->blocked.first; l != nullptr; l = l->next) {
 			const struct sync_slot *slot = SYNC_OWNER(l, struct sync_slot, blocked);
-			// Only the offer of a settled group is up to date.
+			// Only the blocked move of a settled group is up to date.
 			if (!would_serve(s, slot->vip, wanted) || !sync_group_is_settled(sync_holder(s, &slot->vip->vip)) ||
 			    has_step(steps, n, slot))
 				continue;

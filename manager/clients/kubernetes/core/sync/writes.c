@@ -151,10 +151,10 @@ const struct kube_write *kube_sync_next_write(struct kube_sync *s)
 		e->is_being_written = true;
 		e->has_changed = false;
 		e->n_writes++;
-		// A write that keeps the old address withdraws no offer, because an earlier one may have succeeded unseen.
+		// A write that keeps the old address clears nothing, because an earlier one may have succeeded unseen.
 		for (uint32_t i = 0; i < w->write.n_addrs; i++)
 			if (!sync_service_claims(e->service, &w->write.addrs[i]))
-				e->offered[kube_family_of(&w->write.addrs[i])] = w->write.addrs[i];
+				e->unconfirmed[kube_family_of(&w->write.addrs[i])] = w->write.addrs[i];
 		return &w->write;
 	}
 	return nullptr;

@@ -9,30 +9,30 @@
 
 static struct shaper s;
 static struct mono_time now;
-static uint16_t n_offered; // the number of each packet is in its `to`
+static uint16_t n_queued; // the number of each packet is in its `to`
 
 static void begin(void)
 {
 	memset(&s, 0, sizeof s);
 	s.has_queues = true;
 	now = mono_from_us(1000000000);
-	n_offered = 0;
+	n_queued = 0;
 }
 
 static bool passes(uint16_t lane, uint64_t bps, uint32_t n_packets)
 {
-	const struct shaper_offer offer = { lane, { .bits = allowance_bits_price(bps) }, n_packets, n_packets * BYTES };
-	return shaper_pass(&s, &offer, now);
+	const struct shaper_request request = { lane, { .bits = allowance_bits_price(bps) }, n_packets, n_packets * BYTES };
+	return shaper_pass(&s, &request, now);
 }
 
-// Offers packets until one is refused. Returns how many passed at once.
+// Sends packets until one is refused. Returns how many passed at once.
 static uint32_t fill(uint16_t lane, uint64_t bps)
 {
 	uint32_t n = 0;
 	while (passes(lane, bps, 1))
 		n++;
 	while (shaper_refusal(&s, lane) == DROP_NONE)
-		shaper_put(&s, (struct shaper_frame){ .frame = &s, .lane = lane, .to = n_offered++ }, BYTES);
+		shaper_put(&s, (struct shaper_frame){ .frame = &s, .lane = lane, .to = n_queued++ }, BYTES);
 	ck_assert_int_eq(shaper_refusal(&s, lane), DROP_OVER_DIP_BPS);
 	return n;
 }

@@ -243,7 +243,7 @@ START_TEST(a_move_to_a_server_that_cannot_serve_lapses)
 	const uint32_t active = create_site(false, true, 2, 1);
 	set_absent(1 - active, FAILURE, true);
 	hand_over(active, 1 - active);
-	ck_assert_uint_eq(active_after(SUCCESSION_OFFER_US / 1000 + 100), active);
+	ck_assert_uint_eq(active_after(SUCCESSION_NOMINATION_US / 1000 + 100), active);
 	set_absent(1 - active, FAILURE, false);
 	ck_assert_uint_eq(active_after(3000), active);
 	lan_destroy(l);

@@ -14,7 +14,7 @@ static size_t size_of(int number, uint64_t seed)
 	return r % 8 == 0 ? (r >> 8) % (2ull * AUDIT_WINDOW_BYTES) : 100;
 }
 
-static void offer(struct audit_window *w, int ms, int i)
+static void consider_record(struct audit_window *w, int ms, int i)
 {
 	char line[128];
 	char key[AUDIT_KEY_BYTES];
@@ -24,7 +24,7 @@ static void offer(struct audit_window *w, int ms, int i)
 	(void)text_format(line, sizeof line, "{\"time\":\"2026-01-01T00:00:00.%03dZ\"%s}", ms, place);
 	json_t *record = json_integer(ms * PER_MS + i);
 	if (audit_key_is_wanted(audit_key_of(line, key), w->wanted))
-		audit_window_offer(w, key, record, size_of(ms * PER_MS + i, w->limit));
+		audit_window_consider(w, key, record, size_of(ms * PER_MS + i, w->limit));
 	json_decref(record);
 }
 
@@ -37,9 +37,9 @@ static json_t *get_page(uint32_t limit, const char *cursor)
 		for (int k = 0; k < MILLISECONDS; k++) {
 			const int ms = (k * (manager + 2) + (int)limit) % MILLISECONDS;
 			for (int i = 0; i < 3; i++)
-				offer(&w, ms, CHANGES + 3 * manager + i);
+				consider_record(&w, ms, CHANGES + 3 * manager + i);
 			for (int i = CHANGES; i-- > 0;)
-				offer(&w, ms, i);
+				consider_record(&w, ms, i);
 		}
 	}
 	return audit_window_finish(&w);
