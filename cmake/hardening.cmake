@@ -31,14 +31,24 @@ set(ANANTA_PACKET_LOOP
     "hostagent/dpdk/(loop|loop_send)\\.c"
     "tests/bench/(mux/main|agent/agent_bench)\\.c") # the benchmarks' stand-ins for the loops
 
+# These files also run in the loops, and have arrays for a whole burst or batch. They keep every check, and only their locals are not zeroed.
+set(ANANTA_BURST_ARRAYS
+    "common/bpf/cache/[^/]+"
+    "common/dpdk/(frame|packet|vhost)_[a-z]+\\.c"
+    "(mux|hostagent)/dpdk/(captured|exchange|frame_uplink|loop_[a-z]+)\\.c"
+    "hostagent/core/(path/cache|path/network|shards)/[^/]+")
+
 function(ananta_spare_packet_loop)
   list(JOIN ANANTA_PACKET_LOOP "|" pattern)
+  list(JOIN ANANTA_BURST_ARRAYS "|" with_arrays)
   foreach(source IN LISTS ARGN)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
     if(path MATCHES "^(${pattern})$")
       set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS
-                   -fno-stack-protector -fno-stack-clash-protection ${ANANTA_PROTECT_RETURNS} -U_FORTIFY_SOURCE
-                   -ftrivial-auto-var-init=uninitialized)
+                   -fno-stack-protector -fno-stack-clash-protection ${ANANTA_PROTECT_RETURNS} -U_FORTIFY_SOURCE)
+    endif()
+    if(path MATCHES "^(${pattern}|${with_arrays})$")
+      set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -ftrivial-auto-var-init=uninitialized)
     endif()
   endforeach()
 endfunction()

@@ -36,7 +36,7 @@ struct note {
 struct heat {
 	uint8_t tag;
 	int8_t n;
-	enum punt_reason refusal; // the result of the flow's last dry run
+	uint8_t refusal; // the enum punt_reason of the flow's last dry run
 };
 
 // An entry's place is its set times CACHE_WAYS, plus its way.

@@ -1,8 +1,6 @@
 // The reasons why the filters of a shared uplink punt a packet, that is, hand it over to the program.
 #pragma once
 
-#include <stdint.h>
-
 // The reasons that a filter writes next to a packet's punt sequence number (layout.h). During an upgrade, a worker gets
 // packets from another version's filters, so a new reason goes to the end.
 // clang-format off
@@ -46,7 +44,7 @@
 
 #define PUNT_REASONS(X) PUNT_REASONS_OF_FILTERS(X) PUNT_REASONS_OF_WORKERS(X)
 
-enum punt_reason : uint8_t {
+enum punt_reason {
 	PUNT_NONE, // the filters carry the packet
 #define X(id, name, text) PUNT_##id,
 	PUNT_REASONS_OF_FILTERS(X)
