@@ -67,6 +67,13 @@ void rig_clear(struct rig *r)
 	memset(r->filter_set.cache.control, 0, offsetof(struct cache_control, monotonic_offset_ns));
 }
 
+void rig_forget_records(struct rig *r)
+{
+	const struct record_table *t = &r->filter_set.replies.records;
+	for (uint32_t i = 0; t->small != NULL && i < RECORD_SMALL_BLOCKS; i++)
+		memset(t->small[i].slots, 0, sizeof t->small[i].slots);
+}
+
 // The large part goes with native_reset.
 static void reset_reply_tables(struct reply_tables *replies)
 {

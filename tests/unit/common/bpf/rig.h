@@ -78,6 +78,9 @@ void rig_unload(struct rig *r);
 // Empties the cache's memory, for a new flow_cache.
 void rig_clear(struct rig *r);
 
+// Makes the filters forget their records. Those expire by the real clock in the kernel, but never in the native build.
+void rig_forget_records(struct rig *r);
+
 // Makes native filters as they were after rig_load.
 void rig_reset(struct rig *r);
 

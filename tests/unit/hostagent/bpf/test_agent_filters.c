@@ -51,6 +51,13 @@ static void unload(void)
 	rig_unload(&of_vms);
 }
 
+static void forget_records(void)
+{
+	for (int i = 0; i < N_PORTS; i++)
+		rig_forget_records(&rigs[i]);
+	rig_forget_records(&of_vms);
+}
+
 static bool scalar(struct test_frame *frame, void *user)
 {
 	const struct way *w = user;
@@ -162,6 +169,12 @@ static void finish(const char *what, unsigned least_flows)
 	unload();
 }
 
+static void *begin_case(void)
+{
+	forget_records();
+	return golden_world.create();
+}
+
 // The world begins with its fixture.
 static const char *send_and_offer(void *world, const char *port, struct test_frame *frame, struct test_frame *ret_out)
 {
@@ -177,6 +190,7 @@ static const char *send_and_offer(void *world, const char *port, struct test_fra
 START_TEST(the_filters_agree_with_the_agent_on_the_golden_tables)
 {
 	struct golden_world world = golden_world;
+	world.create = begin_case;
 	world.send = send_and_offer;
 	load();
 	ck_assert_uint_eq(golden_run_all(TESTS_DIR "/golden/agent*.golden", &world).n_failed, 0);
@@ -188,6 +202,7 @@ static void offer_input(const uint8_t *data, size_t n, bool is_reply)
 {
 	static struct agent_fixture f;
 	struct way w = { &f, 0, is_reply };
+	forget_records();
 	fixture_init(&f, 64);
 	fixture_add_ip6(&f);
 	fixture_add_snat(&f, NULL);
