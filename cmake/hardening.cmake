@@ -11,7 +11,7 @@ add_link_options(-Wl,-z,relro,-z,now,-z,noexecstack)
 add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_ALONE>>,-static-pie,-pie>>)
 
 # The checked functions of the C library need the optimiser, and they would hide calls from the sanitizers.
-# Zeroed locals limit the harm of a variable that is read too early. Mark a large buffer on a hot path [[gnu::uninitialized]].
+# Zeroed locals limit the harm of a variable that is read too early. Mark a large buffer on a hot path __attribute__((uninitialized)).
 if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT ANANTA_SANITIZE)
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -ftrivial-auto-var-init=zero)
 endif()

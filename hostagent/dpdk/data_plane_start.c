@@ -343,8 +343,8 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 	if (config->before_ports != nullptr)
 		config->before_ports(config->user);
 	TRY(open_ports(dp, config, err));
-	for (uint16_t i = 0; i < dp->n_shards; i++)
-		TRY(create_loop(dp, config, i, err));
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		TRY(create_loop(dp, config, (uint16_t)i, err));
 	TRY(start_workers(dp, config, err));
 	*ret_dp = TAKE(dp);
 	return 0;

@@ -55,7 +55,7 @@ static void refuse(struct conn *c, uint64_t request_id, const struct error *err)
 
 static void deliver(struct conn *c, const uint8_t *bytes, size_t n)
 {
-	[[gnu::uninitialized]] struct message m;
+	__attribute__((uninitialized)) struct message m;
 	struct error err = { 0 };
 	if (n > 0 && bytes[0] == CONN_BYTES_TAG && c->handler->on_bytes != NULL) {
 		c->handler->on_bytes(c, bytes + 1, n - 1, c->user);

@@ -110,7 +110,7 @@ uint32_t announced_select(const struct store *store, const struct vip_config *vi
 
 int announced_derive(const struct store *store, struct vip_config *vip, const char *mux)
 {
-	[[gnu::uninitialized]] struct advertisement own[LIMIT_ADVERTISEMENTS];
+	__attribute__((uninitialized)) struct advertisement own[LIMIT_ADVERTISEMENTS];
 	const struct pool *pool = announced_pool_of(store, vip);
 	announced_forget(vip);
 	if (pool == nullptr)

@@ -111,6 +111,7 @@ static void insert_service(struct config_build *b, const struct agent_service *s
 static void remove_service(struct agent_services *s, const struct agent_endpoint *e)
 {
 	uint32_t at = find_first_service(s, order_of(e->dip, e->dip_port, e->protocol));
+	// NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): n_users and protocol cover all bits of the union
 	while (memcmp(&s->list[at].endpoint, e, sizeof *e) != 0)
 		at++;
 	access_list_unref(s->list[at].access);

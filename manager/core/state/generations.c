@@ -264,7 +264,7 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 struct endpoint_verdict generations_verdict(const struct store *store, const struct vip_config *vip,
                                             const struct endpoint *e)
 {
-	[[gnu::uninitialized]] struct verdict_work w;
+	__attribute__((uninitialized)) struct verdict_work w;
 	judge(store, vip, e, &w);
 	return w.verdict;
 }
@@ -324,7 +324,7 @@ static int next_members(const struct store *store, const struct vip_config *vip,
                         struct endpoint_history *h, uint64_t since_ms, struct generation *ret_generation,
                         struct endpoint_verdict *ret_verdict)
 {
-	[[gnu::uninitialized]] struct verdict_work w;
+	__attribute__((uninitialized)) struct verdict_work w;
 	const struct generation *present = h->n_generations > 0 ? endpoint_history_present(h) : NULL;
 	judge(store, vip, e, &w);
 	*ret_verdict = w.verdict;

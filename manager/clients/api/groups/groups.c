@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/scope.h"
 #include "common/base/sorted.h"
@@ -117,6 +118,7 @@ int groups_list(struct api_call *call, json_t *args, json_t **ret_result)
 	TRY(page_query(call, args, query, next));
 	SCOPED_MEMORY struct group_view *views = nullptr;
 	TRY(get_views(call, is_brief, tenant == nullptr && json_given(args, "limit") == nullptr, &views));
+	CHECK(views != nullptr);
 	qsort(views, call->state.groups.n, sizeof *views, compare_names);
 	json_t *items = json_array();
 	for (const struct group_view *v = views; v < views + call->state.groups.n; v++) {
