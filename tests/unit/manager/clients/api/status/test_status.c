@@ -30,7 +30,10 @@ __attribute__((format(printf, 1, 2))) static bool try_apply(const char *format, 
 	va_start(args, format);
 	CHECK(text_vformat(text, sizeof text, format, args));
 	va_end(args);
-	return apply_text(&state, text, &result, &(struct error){ 0 }) == 0;
+	if (apply_text(&state, text, &result, &(struct error){ 0 }) != 0)
+		return false;
+	apply_result_fini(&result);
+	return true;
 }
 
 static void begin(void)
