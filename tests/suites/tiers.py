@@ -48,7 +48,8 @@ GROUPS = {
     "proxies": PROXIED,
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + GROUPS["release-check"] + CAMPAIGNS))
-NEED_GUESTS = {"lab-ci", "lab-sharp", "upgrades", "machines", "cards"}  # but not for their part in the gate
+# Their part in the gate needs no guests.
+NEED_GUESTS = {"lab-ci", "lab-sharp", "upgrades", "machines", "cards", "guides", "guides-upgraded", "guides-finalized"}
 NEED_PEERS = {"port-cost"}
 NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on", "manual-browser"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
