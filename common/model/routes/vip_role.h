@@ -9,7 +9,13 @@
 #define VIP_MOVE_CAUSE_BYTES 64
 
 // Why a mux is a worse holder than it could be. Append only.
-enum role_blocker : uint8_t { BLOCKER_NONE, BLOCKER_OUT_OF_SERVICE, BLOCKER_NO_BACKEND, BLOCKER_SOME_BACKENDS, BLOCKER_BARRED };
+enum role_blocker : uint8_t {
+	BLOCKER_NONE,
+	BLOCKER_OUT_OF_SERVICE,
+	BLOCKER_NO_BACKEND,
+	BLOCKER_SOME_BACKENDS,
+	BLOCKER_BARRED
+};
 
 struct vip_role {
 	struct ip_addr vip;

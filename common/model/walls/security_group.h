@@ -11,7 +11,11 @@
 #define LIMIT_GROUPS_PER_TENANT 1024
 #define LIMIT_RULES_PER_DIP 4096 // in all of its groups together
 
-enum rule_direction : uint8_t { RULE_IN, RULE_OUT, RULE_DIRECTIONS }; // of a connection's first packet, seen from the VM
+enum rule_direction : uint8_t {
+	RULE_IN,
+	RULE_OUT,
+	RULE_DIRECTIONS
+}; // of a connection's first packet, seen from the VM
 
 struct group_rule {
 	enum rule_direction direction;
