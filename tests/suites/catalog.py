@@ -46,7 +46,7 @@ ROWS = {
     "machines": Row("hours", "systemd, libvirt, reboots, other kernels, unusual hardware and failing routers"),
     "cards": Row("minutes", "the mux and the agent on emulated NICs"),
     "chaos": Row("minutes", "random faults of managers under concurrent changes", variants={"broken-disks": "broken-disks"}),
-    "soaks": Row("20 min", "each kind of fault once, on three servers, on two, and in a cloud"),
+    "soaks": Row("17 min", "each kind of fault once, on three servers, on two, and in a cloud"),
     "soak-servers": Row("1 h", "random faults of three servers that hold connections"),
     "soak-pair": Row("1 h", "random faults of either of two servers, also of the leader"),
     "soak-cloud": Row("1 h", "an upgrade and random faults of a cloud and its routers, under ASan"),

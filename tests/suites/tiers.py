@@ -26,7 +26,7 @@ RELEASE_STAGES = {
     "timing": ["lab-sharp", "upgrades", "api-long", "console-long", "growth-ip6", "growth-networks", "pod-change", "tenant-cost", "manager-memory"],
     "packaging": ["packages", "portable"],
 }
-RELEASE_MINUTES = {"labs": 50, "sanitizers": 85, "timing": 30, "packaging": 15}  # the budget of each stage, on two cores with empty caches
+RELEASE_MINUTES = {"labs": 50, "sanitizers": 85, "timing": 25, "packaging": 20}  # the budget of each stage, on two cores with empty caches
 # Each of these stops at a deadline.
 CAMPAIGNS = ["sim-long", "ownership", "networks", "rollbacks", "replay-flips", "gateway-memory", "machine-cost", "port-cost", "paper", "surroundings",
              "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "fuzz-long", "lint-all", "cards",
