@@ -391,11 +391,11 @@ START_TEST(a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed)
 	static struct {
 		const char *state;
 		enum path_state ip4, ip6;
+		bool is_dead;
+		uint32_t n_reaching;
 		const char *want;
 		struct trouble trouble;
 		uint64_t version;
-		uint32_t n_reaching;
-		bool is_dead;
 	} rows[] = {
 		{ "ready", PATH_HOST_ONLY, .want = "FAIL  dip-routes" },
 		{ "ready", PATH_REACHED, PATH_HOST_ONLY, .want = "FAIL  dip-routes" },
