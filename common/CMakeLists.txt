@@ -67,6 +67,7 @@ ananta_pure_library(model SOURCES
   model/objects/host_path.c
   model/objects/dip_move.c
   model/objects/object.c
+  model/objects/owner_report.c
   model/objects/site_size.c
   model/objects/spreading.c
   model/objects/store.c

@@ -52,6 +52,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/failover.c
   core/path/conntrack/flows.c
   core/path/conntrack/idle_resets.c
+  core/path/conntrack/losses.c
   core/path/conntrack/metering.c
   core/path/conntrack/opening.c
   core/path/conntrack/owners.c
@@ -62,6 +63,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/unanswered.c
   core/path/explain/agent_explain.c
   core/path/explain/connection_scan.c
+  core/path/explain/moved_scan.c
   core/path/fastpath/fastpath.c
   core/path/fastpath/messages.c
   core/path/fastpath/stream.c
@@ -181,6 +183,7 @@ ananta_library(agent_io SOURCES
   io/claim_control.c
   io/config.c
   io/connection_lister.c
+  io/owner_reporter.c
   io/control/control.c
   io/control/control_alarms.c
   io/control/control_modes.c

@@ -9,6 +9,32 @@
 
 // ---- life ----
 
+void endpoint_history_free_merged(struct endpoint_history *h)
+{
+	for (uint32_t i = 0; h->merged != NULL && i < h->n_merged; i++)
+		memory_free(h->merged[i].buckets.items);
+	memory_free(h->merged);
+	h->merged = NULL;
+	h->n_merged = 0;
+}
+
+int endpoint_history_copy_merged(const struct endpoint_history *from, struct endpoint_history *to)
+{
+	if (from->n_merged == 0)
+		return 0;
+	to->merged = memory_array(from->n_merged, sizeof *to->merged);
+	if (to->merged == NULL)
+		return ERR_NO_MEMORY;
+	for (; to->n_merged < from->n_merged; to->n_merged++) {
+		struct merged_owner m = from->merged[to->n_merged];
+		m.buckets.items = m.buckets.n > 0 ? memory_copy(m.buckets.items, m.buckets.n * sizeof *m.buckets.items) : NULL;
+		if (m.buckets.n > 0 && m.buckets.items == NULL)
+			return ERR_NO_MEMORY;
+		to->merged[to->n_merged] = m;
+	}
+	return 0;
+}
+
 void vip_history_destroy(struct vip_history *h)
 {
 	if (h == NULL)
@@ -19,7 +45,7 @@ void vip_history_destroy(struct vip_history *h)
 			memory_free(e->generations[g].members);
 		memory_free(e->generations);
 		memory_free(e->starts);
-		memory_free(e->merged);
+		endpoint_history_free_merged(e);
 		memory_free(e->idle_backups);
 	}
 	memory_free(h->endpoints);
@@ -36,11 +62,12 @@ static int clone_endpoint(const struct endpoint_history *from, struct endpoint_h
 	to->n_generations = 0;
 	to->generations = memory_array(from->n_generations, sizeof *to->generations);
 	to->starts = memory_copy(from->starts, from->n_starts * sizeof *to->starts);
-	to->merged = from->n_merged > 0 ? memory_copy(from->merged, from->n_merged * sizeof *to->merged) : NULL;
+	to->merged = NULL;
+	to->n_merged = 0;
 	to->idle_backups = NULL;
 	if (from->n_idle_backups > 0)
 		to->idle_backups = memory_copy(from->idle_backups, from->n_idle_backups * sizeof *to->idle_backups);
-	if (to->generations == NULL || to->starts == NULL || (from->n_merged > 0 && to->merged == NULL) ||
+	if (to->generations == NULL || to->starts == NULL || endpoint_history_copy_merged(from, to) != 0 ||
 	    (from->n_idle_backups > 0 && to->idle_backups == NULL))
 		return ERR_NO_MEMORY;
 	for (uint32_t g = 0; g < from->n_generations; g++) {
@@ -105,14 +132,26 @@ static bool addrs_equal(const struct ip_addr *a, uint32_t n_a, const struct ip_a
 	return true;
 }
 
+static bool bucket_set_equal(const struct bucket_set *a, const struct bucket_set *b)
+{
+	if (a->as_of_ms != b->as_of_ms || a->n_buckets != b->n_buckets || a->is_by_client != b->is_by_client)
+		return false;
+	return a->n == b->n && (a->n == 0 || memcmp(a->items, b->items, a->n * sizeof *a->items) == 0);
+}
+
 static bool endpoint_equal(const struct endpoint_history *a, const struct endpoint_history *b)
 {
 	if (a->port != b->port || a->protocol != b->protocol || a->n_generations != b->n_generations ||
 	    a->is_refusing != b->is_refusing || a->is_down != b->is_down || a->n_starts != b->n_starts)
 		return false;
-	if (a->starts_have_room != b->starts_have_room || a->n_merged != b->n_merged ||
-	    (a->n_merged > 0 && memcmp(a->merged, b->merged, a->n_merged * sizeof *a->merged) != 0))
+	if (a->starts_have_room != b->starts_have_room || a->n_merged != b->n_merged)
 		return false;
+	for (uint32_t i = 0; i < a->n_merged; i++) {
+		const struct merged_owner *x = &a->merged[i];
+		const struct merged_owner *y = &b->merged[i];
+		if (!ip_addr_equal(&x->dip, &y->dip) || x->until_s != y->until_s || !bucket_set_equal(&x->buckets, &y->buckets))
+			return false;
+	}
 	for (uint32_t i = 0; i < a->n_starts; i++) {
 		const struct dip_start *x = &a->starts[i];
 		const struct dip_start *y = &b->starts[i];
@@ -154,6 +193,18 @@ const struct dip_start *endpoint_history_lookup_start(const struct endpoint_hist
 	return h == NULL ? NULL : sorted_lookup(dip, h->starts, h->n_starts, sizeof *h->starts, ip_addr_compare_items);
 }
 
+struct merged_owner *endpoint_history_lookup_merged(const struct endpoint_history *h, const struct ip_addr *dip)
+{
+	return sorted_lookup(dip, h->merged, h->n_merged, sizeof *h->merged, ip_addr_compare_items);
+}
+
+bool endpoint_history_replaces(const struct endpoint_history *h, uint32_t generation_idx, const struct ip_addr *dip)
+{
+	const struct merged_owner *m = endpoint_history_lookup_merged(h, dip);
+	return m != NULL && merged_owner_is_placed(m) && generation_idx + 1 < h->n_generations &&
+	       h->generations[generation_idx + 1].since_ms <= m->buckets.as_of_ms;
+}
+
 static int compare_member(const void *dip, const void *member)
 {
 	return ip_addr_compare(dip, &((const struct maglev_member *)member)->dip);
@@ -174,7 +225,7 @@ bool vip_history_has_dip(const struct vip_history *h, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		const struct endpoint_history *e = &h->endpoints[i];
-		if (sorted_lookup(dip, e->merged, e->n_merged, sizeof *e->merged, ip_addr_compare_items) != NULL)
+		if (endpoint_history_lookup_merged(e, dip) != NULL)
 			return true;
 		for (uint32_t g = 0; g < e->n_generations; g++)
 			if (generation_has_dip(&e->generations[g], dip))
@@ -261,6 +312,15 @@ uint32_t vip_history_count_members(const struct vip_history *h)
 	return n;
 }
 
+uint32_t vip_history_size(const struct vip_history *h)
+{
+	uint32_t n = vip_history_count_members(h);
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
+		for (uint32_t k = 0; k < h->endpoints[i].n_merged; k++)
+			n += bucket_set_size(&h->endpoints[i].merged[k].buckets);
+	return n;
+}
+
 // Appends the members of g that `before` lacks. Generations differ little, so that few DIPs remain to be sorted.
 static struct ip_addr *append_newcomers(const struct generation *before, const struct generation *g,
                                         struct ip_addr *end)
@@ -321,15 +381,31 @@ static uint64_t generation_fingerprint(const struct generation *g)
 	return f;
 }
 
+// Returns true if the merged owner may have flows in any bucket of the present generation's hash.
+static bool may_be_anywhere(const struct endpoint_history *h, const struct merged_owner *m)
+{
+	return !merged_owner_is_placed(m) ||
+	       (m->buckets.n > 0 && m->buckets.is_by_client != endpoint_history_present(h)->is_by_client);
+}
+
+static bool has_owner_anywhere(const struct endpoint_history *h)
+{
+	for (uint32_t i = 0; i < h->n_merged; i++)
+		if (may_be_anywhere(h, &h->merged[i]))
+			return true;
+	return false;
+}
+
 // The oldest generation that a quick fold takes.
 static uint32_t find_first_of_quick(const struct vip_history *vip, const struct endpoint_history *h)
 {
+	const bool is_searched = has_owner_anywhere(h);
 	uint64_t n_buckets = 0;
 	for (uint32_t n = 1; n <= h->n_generations; n++) {
 		const uint32_t size = maglev_table_size(h->generations[h->n_generations - n].n_members);
 		n_buckets = size > n_buckets ? size : n_buckets;
 		if ((n > 1 && n * n_buckets * vip->n_endpoints > FOLD_QUICK_BUCKETS) ||
-		    (h->n_merged > 0 && n > FOLD_MERGED_GENERATIONS))
+		    (is_searched && n > FOLD_MERGED_GENERATIONS))
 			return h->n_generations - n + 1;
 	}
 	return 0;
@@ -343,8 +419,14 @@ uint64_t endpoint_history_fingerprint(const struct vip_history *vip, const struc
 		const struct generation *g = &h->generations[i];
 		f = hash_mix64(f ^ generation_fingerprint(g)) + g->is_by_client + 2ull * g->has_candidates;
 	}
-	for (uint32_t i = 0; i < h->n_merged; i++)
+	for (uint32_t i = 0; i < h->n_merged; i++) {
+		const struct bucket_set *s = &h->merged[i].buckets;
 		f = add_addr(f, &h->merged[i].dip, MERGED);
+		if (s->n_buckets != 0)
+			f = hash_mix64(f ^ s->as_of_ms) + 2ull * s->n_buckets + s->is_by_client;
+		if (s->n > 0)
+			f = hash_bytes(s->items, s->n * sizeof *s->items, f);
+	}
 	struct history_walk w = { 0 };
 	for (const struct ip_addr *dip;
 	     vip->n_gone + vip->n_silent > 0 && (dip = endpoint_history_next_dip(h, &w)) != NULL;) {
@@ -418,6 +500,13 @@ static uint16_t index_of(const struct fold *f, const struct ip_addr *dip, bool i
 	return (uint16_t)sorted_find(dip, f->o->dips, f->o->n_dips, sizeof *dip, ip_addr_compare_items, &is_found);
 }
 
+static uint16_t index_of_member(const struct fold *f, uint32_t generation_idx, const struct ip_addr *dip)
+{
+	if (endpoint_history_replaces(f->h, generation_idx, dip))
+		return OWNER_NONE;
+	return index_of(f, dip, generation_idx + 1 == f->h->n_generations);
+}
+
 // Compares four owners at a time: the subtraction borrows where two are equal.
 static inline bool lists_owner(const uint16_t owners[OWNERS_MAX], uint16_t owner)
 {
@@ -429,24 +518,27 @@ static inline bool lists_owner(const uint16_t owners[OWNERS_MAX], uint16_t owner
 }
 
 // Generations come from the latest to the oldest, so an owner that is new to a bucket becomes its last.
+static inline void append_owner(struct fold *f, struct owner_history *run, uint32_t bucket, uint16_t owner)
+{
+	uint16_t *owners = run->owners[bucket];
+	if (lists_owner(owners, owner) || owner == OWNER_NONE)
+		return;
+	if (owners[OWNERS_MAX - 1] != OWNER_NONE) {
+		f->n_crowded += !run->has_more[bucket];
+		run->has_more[bucket] = f->o->is_unlisted[owner] = true;
+		return;
+	}
+	while (*owners != OWNER_NONE)
+		owners++;
+	*owners = owner;
+}
+
 static void append_owners(struct fold *f, struct owner_history *run, const uint16_t *slots, uint32_t n_slots)
 {
 	const uint32_t n_buckets = run->n_buckets;
 	const uint32_t shift = (uint32_t)__builtin_ctz(n_buckets / n_slots);
-	for (uint32_t b = 0; b < n_buckets; b++) {
-		const uint16_t owner = f->index[slots[b >> shift]];
-		uint16_t *owners = run->owners[b];
-		if (lists_owner(owners, owner) || owner == OWNER_NONE)
-			continue;
-		if (owners[OWNERS_MAX - 1] != OWNER_NONE) {
-			f->n_crowded += !run->has_more[b];
-			run->has_more[b] = f->o->is_unlisted[owner] = true;
-			continue;
-		}
-		while (*owners != OWNER_NONE)
-			owners++;
-		*owners = owner;
-	}
+	for (uint32_t b = 0; b < n_buckets; b++)
+		append_owner(f, run, b, f->index[slots[b >> shift]]);
 }
 
 static int append_candidates(struct fold *f, struct owner_history *run, const struct generation_table *t)
@@ -462,15 +554,16 @@ static int append_candidates(struct fold *f, struct owner_history *run, const st
 	return 0;
 }
 
-static int fold_generation(struct fold *f, struct owner_history *run, const struct generation *g)
+static int fold_generation(struct fold *f, struct owner_history *run, uint32_t generation_idx)
 {
+	const struct generation *g = &f->h->generations[generation_idx];
 	struct generation_table *t = share_table(f->before, g);
 	if (t == NULL)
 		t = table_create(g);
 	if (t == NULL)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < g->n_members; i++) {
-		f->index[i] = index_of(f, &g->members[i].dip, g == endpoint_history_present(f->h));
+		f->index[i] = index_of_member(f, generation_idx, &g->members[i].dip);
 		if (run != f->o && f->index[i] != OWNER_NONE) // later runs may fill the list of a flow
 			f->o->is_unlisted[f->index[i]] = true;
 	}
@@ -500,7 +593,7 @@ static int fold_run(struct fold *f, struct owner_history *run, uint32_t first, u
 	memset(run->owners, 0xff, run->n_buckets * sizeof *run->owners);
 	int code = 0;
 	for (uint32_t g = end; code == 0 && g > first && g > f->oldest; g--) {
-		code = fold_generation(f, run, &generations[g - 1]);
+		code = fold_generation(f, run, g - 1);
 		if (g - 1 <= f->n_optional && f->n_crowded > run->n_buckets / FOLD_CROWDED_PART)
 			f->oldest = g - 1;
 	}
@@ -524,16 +617,34 @@ static int fold_runs(struct fold *f)
 	return ERR_NO_MEMORY;
 }
 
-// Merged owners, and the members of generations before the oldest that is folded.
-static void note_unfolded(struct fold *f)
+static void note_anywhere(struct fold *f, uint16_t owner)
 {
-	struct endpoint_history rest = *f->h;
-	struct history_walk w = { 0 };
-	rest.n_generations = f->oldest;
-	for (const struct ip_addr *dip; (dip = endpoint_history_next_dip(&rest, &w)) != NULL;) {
-		const uint16_t owner = index_of(f, dip, false);
-		if (owner != OWNER_NONE)
-			f->o->all_have_more = f->o->is_unlisted[owner] = true;
+	if (owner != OWNER_NONE)
+		f->o->all_have_more = f->o->is_unlisted[owner] = true;
+}
+
+// The set's table may be smaller or larger than the folded one. A bucket is a range of hashes in either.
+static void append_placed(struct fold *f, const struct bucket_set *s, uint16_t owner)
+{
+	const uint64_t n_buckets = f->o->n_buckets;
+	for (uint32_t i = 0; i < s->n; i++)
+		for (uint64_t b = s->items[i] * n_buckets / s->n_buckets; b * s->n_buckets < (s->items[i] + 1) * n_buckets; b++)
+			append_owner(f, f->o, (uint32_t)b, owner);
+}
+
+// Adds the members of the generations before the oldest that is folded, and the merged owners.
+static void fold_rest(struct fold *f)
+{
+	const struct endpoint_history *h = f->h;
+	for (uint32_t g = 0; g < f->oldest; g++)
+		for (uint32_t i = 0; i < h->generations[g].n_members; i++)
+			note_anywhere(f, index_of_member(f, g, &h->generations[g].members[i].dip));
+	for (uint32_t i = 0; i < h->n_merged; i++) {
+		const uint16_t owner = index_of(f, &h->merged[i].dip, false);
+		if (may_be_anywhere(h, &h->merged[i]))
+			note_anywhere(f, owner);
+		else
+			append_placed(f, &h->merged[i].buckets, owner);
 	}
 }
 
@@ -545,9 +656,10 @@ int owner_history_fold(const struct vip_history *vip, const struct endpoint_hist
 		return ERR_NO_MEMORY;
 	const uint32_t quick = find_first_of_quick(vip, h);
 	struct fold f = { .vip = vip, .h = h, .before = options->before, .o = &o };
-	if (options->depth == FOLD_ALL_OR_PRESENT && (quick > 0 || h->n_merged > 0))
+	const bool is_searched = has_owner_anywhere(h);
+	if (options->depth == FOLD_ALL_OR_PRESENT && (quick > 0 || is_searched))
 		f.oldest = h->n_generations - 1;
-	else if (h->n_merged > 0)
+	else if (is_searched)
 		f.oldest = quick;
 	else if (options->depth == FOLD_UNTIL_CROWDED)
 		f.n_optional = quick;
@@ -561,7 +673,7 @@ int owner_history_fold(const struct vip_history *vip, const struct endpoint_hist
 		owner_history_fini(&o);
 		return code;
 	}
-	note_unfolded(&f);
+	fold_rest(&f);
 	for (uint32_t g = 0; o.tables != NULL && f.n_optional > 0 && g < f.oldest; g++) { // the next fold may go further
 		o.tables[o.n_tables] = share_table(f.before, &h->generations[g]);
 		o.n_tables += o.tables[o.n_tables] != NULL;

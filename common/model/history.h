@@ -12,7 +12,9 @@
 // If the endpoint balances by load, a generation also gives each bucket a *candidate*, to which the owner may pass a
 // new connection. The candidate counts as an owner of that generation, and follows the real one in the history.
 // No owner is forgotten before its time. Generations for which there is no room are merged into one list of DIPs, which may have owned any
-// bucket. A bucket with more owners than it can list says so, and agents then search for its flows (hostagent/core/config/owner_search.h).
+// bucket. An agent's report (objects/owner_report.h) *places* such a merged owner: it names the buckets in which the DIP still has flows, and
+// these stand for its part in all older generations. A bucket with more owners than it can list says so, and agents then search for its flows
+// (hostagent/core/config/owner_search.h).
 // Memory: a generation 20 bytes a DIP; an owner history 12 bytes a bucket of the largest table of each run.
 // Threads: none of it has state.
 #pragma once
@@ -25,8 +27,7 @@
 #include "common/model/maglev.h"
 
 #define GENERATIONS_MAX 64 // of an endpoint, the present one included
-#define HISTORY_MEMBERS_MAX \
-	32768 // of a VIP, in all generations and merged owners together: its history fits into one message
+#define HISTORY_MEMBERS_MAX 32768 // of a VIP, by vip_history_size: its history fits into one message
 #define HISTORY_WANTED_MAX 64
 #define OWNERS_MAX 6
 #define OWNER_NONE UINT16_MAX
@@ -48,11 +49,31 @@ struct dip_start {
 	uint8_t step; // it has so many of SLOW_START_STEPS parts of its weight, from 1
 };
 
-// A member of generations that are no longer kept one by one.
+#define BUCKET_SET_MAX 2048 // an agent that has more names the buckets of a smaller table
+
+// The buckets in which a DIP has flows although it is neither their owner nor their candidate.
+struct bucket_set {
+	uint64_t as_of_ms; // it has all flows from the generations that had ended by then
+	uint32_t n_buckets; // of the table; 0: the set is unknown
+	uint32_t n;
+	uint32_t *items; // ascending
+	bool is_by_client; // as in a generation
+};
+
+#define MERGED_NO_END UINT32_MAX
+
+// An earlier owner that is kept by itself, and not as a member of generations.
 struct merged_owner {
 	struct ip_addr dip;
-	uint32_t until_s; // when the last of these generations ended, rounded up
+	uint32_t
+		until_s; // when it was drained or removed, rounded up. It stays for drain_s more. MERGED_NO_END: it is neither
+	struct bucket_set buckets;
 };
+
+static inline bool merged_owner_is_placed(const struct merged_owner *m)
+{
+	return m->buckets.n_buckets != 0;
+}
 
 struct endpoint_history {
 	uint16_t port; // of the VIP
@@ -111,6 +132,16 @@ const struct endpoint_history *vip_history_lookup(const struct vip_history *h, u
 // NULL: it has none, or h is NULL.
 const struct dip_start *endpoint_history_lookup_start(const struct endpoint_history *h, const struct ip_addr *dip);
 
+// Returns the merged owner of this DIP, or NULL.
+struct merged_owner *endpoint_history_lookup_merged(const struct endpoint_history *h, const struct ip_addr *dip);
+
+// Returns true if the DIP's merged owner stands for its part in the generation with this index.
+bool endpoint_history_replaces(const struct endpoint_history *h, uint32_t generation_idx, const struct ip_addr *dip);
+
+// Gives `to`, which has none, copies of the merged owners. ERR_NO_MEMORY leaves some of them.
+NODISCARD int endpoint_history_copy_merged(const struct endpoint_history *from, struct endpoint_history *to);
+void endpoint_history_free_merged(struct endpoint_history *h);
+
 // Returns true if the leader has found this backup eligible, but does not need it. `h` may be NULL.
 bool endpoint_history_is_idle_backup(const struct endpoint_history *h, const struct ip_addr *dip);
 
@@ -125,9 +156,18 @@ struct history_walk {
 const struct ip_addr *endpoint_history_next_dip(const struct endpoint_history *h, struct history_walk *w);
 const struct ip_addr *vip_history_next_dip(const struct vip_history *h, struct history_walk *w);
 
-// How many steps such a walk has. HISTORY_MEMBERS_MAX limits it.
+// How many steps such a walk has.
 uint32_t endpoint_history_count_members(const struct endpoint_history *h);
 uint32_t vip_history_count_members(const struct vip_history *h);
+
+// Returns the number of members that take as much room in a message as this set.
+static inline uint32_t bucket_set_size(const struct bucket_set *s)
+{
+	return s->n_buckets == 0 ? 0 : 1 + (s->n + 7) / 8;
+}
+
+// Returns the number of members, plus the sizes of the sets of buckets. HISTORY_MEMBERS_MAX limits it.
+uint32_t vip_history_size(const struct vip_history *h);
 
 // The same DIPs, sorted and distinct, as the caller's. ERR_NO_MEMORY.
 NODISCARD int endpoint_history_list_dips(const struct endpoint_history *h, struct ip_addr **ret_dips, uint32_t *ret_n);
@@ -180,9 +220,10 @@ struct owner_history {
 };
 
 // A quick fold takes the latest generations whose tables have so many buckets in all endpoints of the VIP, and at least the present one.
-// Members of the others count as merged owners. Every fold of a history with merged owners is quick: all its buckets have more owners anyway.
+// Members of the others count as merged owners. A fold is always quick beside a merged owner that is not placed, since all buckets have more
+// owners then.
 #define FOLD_QUICK_BUCKETS (1u << 19)
-#define FOLD_MERGED_GENERATIONS 8 // at most, beside merged owners
+#define FOLD_MERGED_GENERATIONS 8 // at most, beside such an owner
 #define FOLD_CROWDED_PART 16
 
 enum fold_depth {

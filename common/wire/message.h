@@ -102,6 +102,7 @@ enum message_type {
 	MESSAGE_INVITATION, // a new leader to a node, on a standby link: subscribe on this connection
 	MESSAGE_CONNECTIONS_REQUEST, // to the leader, and from it to agents (connection.h)
 	MESSAGE_CONNECTIONS_REPLY,
+	MESSAGE_OWNER_REPORTS, // agent to leader: where backends have moved flows; not answered
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -488,6 +489,7 @@ struct message {
 		struct leases_request leases_request;
 		struct leases_reply leases;
 		struct health_report health;
+		struct owner_reports owner_reports;
 		uint64_t after_seq; // EVENTS_REQUEST: events after this one; 0: all that are kept
 		struct {
 			struct event_list events; // EVENTS_REPLY

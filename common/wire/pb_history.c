@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/base/yield.h"
 #include "common/model/limits.h"
@@ -103,17 +104,40 @@ static bool fill_starts(struct arena *a, const struct addresses *all, const stru
 	return true;
 }
 
+Ananta__BucketSet *pb_from_bucket_set(struct arena *a, const struct bucket_set *s)
+{
+	Ananta__BucketSet *pb = arena_array(a, 1, sizeof *pb);
+	if (pb == NULL)
+		return NULL;
+	ananta__bucket_set__init(pb);
+	pb->as_of_ms = s->as_of_ms;
+	pb->n_buckets = s->n_buckets;
+	pb->n_items = s->n;
+	pb->items = s->items;
+	pb->is_by_client = s->is_by_client;
+	return pb;
+}
+
 static bool fill_merged(struct arena *a, const struct addresses *all, const struct endpoint_history *e,
                         Ananta__EndpointHistory *pb)
 {
 	pb->n_merged_dip = pb->n_merged_until_s = e->n_merged;
 	pb->merged_dip = arena_array(a, e->n_merged, sizeof *pb->merged_dip);
 	pb->merged_until_s = arena_array(a, e->n_merged, sizeof *pb->merged_until_s);
-	if (pb->merged_dip == NULL || pb->merged_until_s == NULL)
+	pb->placed_owner = arena_array(a, e->n_merged, sizeof *pb->placed_owner);
+	pb->placed_buckets = arena_array(a, e->n_merged, sizeof *pb->placed_buckets);
+	if (pb->merged_dip == NULL || pb->merged_until_s == NULL || pb->placed_owner == NULL || pb->placed_buckets == NULL)
 		return false;
 	for (uint32_t i = 0; i < e->n_merged; i++) {
 		pb->merged_dip[i] = index_after(all, pb->merged_dip, i, &e->merged[i].dip);
 		pb->merged_until_s[i] = e->merged[i].until_s;
+		if (!merged_owner_is_placed(&e->merged[i]))
+			continue;
+		Ananta__BucketSet *buckets = pb_from_bucket_set(a, &e->merged[i].buckets);
+		if (buckets == NULL)
+			return false;
+		pb->placed_owner[pb->n_placed_owner++] = i;
+		pb->placed_buckets[pb->n_placed_buckets++] = buckets;
 	}
 	return true;
 }
@@ -265,6 +289,35 @@ static int read_starts(struct reading *r, const Ananta__EndpointHistory *pb, str
 	return code;
 }
 
+int pb_to_bucket_set(const Ananta__BucketSet *pb, struct bucket_set *ret_set, struct error *err)
+{
+	if (pb == NULL || pb->n_buckets == 0 || pb->n_buckets > maglev_table_size(LIMIT_DIPS_PER_ENDPOINT) ||
+	    pb->n_items > BUCKET_SET_MAX)
+		return error_set(err, ERR_MALFORMED, "a set of buckets that is missing or too large");
+	for (size_t i = 0; i < pb->n_items; i++)
+		if (pb->items[i] >= pb->n_buckets || (i > 0 && pb->items[i - 1] >= pb->items[i]))
+			return error_set(err, ERR_MALFORMED, "buckets that are not in order, or not in their table");
+	uint32_t *items = pb->n_items > 0 ? memory_copy(pb->items, pb->n_items * sizeof *items) : NULL;
+	if (pb->n_items > 0 && items == NULL)
+		return no_memory(err);
+	*ret_set = (struct bucket_set){ pb->as_of_ms, pb->n_buckets, (uint32_t)pb->n_items, items, pb->is_by_client };
+	return 0;
+}
+
+static int read_placed(struct reading *r, const Ananta__EndpointHistory *pb, struct endpoint_history *e)
+{
+	if (pb->n_placed_owner != pb->n_placed_buckets)
+		return error_set(r->err, ERR_MALFORMED, "placed owners without their buckets");
+	for (size_t i = 0; i < pb->n_placed_owner; i++) {
+		const uint32_t at = pb->placed_owner[i];
+		if (at >= e->n_merged || (i > 0 && pb->placed_owner[i - 1] >= at))
+			return error_set(r->err, ERR_MALFORMED, "placed owners that are not merged, or not in order");
+		TRY(pb_to_bucket_set(pb->placed_buckets[i], &e->merged[at].buckets, r->err));
+		r->n_members += bucket_set_size(&e->merged[at].buckets);
+	}
+	return r->n_members > HISTORY_MEMBERS_MAX ? error_set(r->err, ERR_MALFORMED, "a history of too many buckets") : 0;
+}
+
 static int read_merged(struct reading *r, const Ananta__EndpointHistory *pb, struct endpoint_history *e)
 {
 	const size_t n = pb->n_merged_dip;
@@ -306,7 +359,9 @@ static int read_endpoint(struct reading *r, const Ananta__EndpointHistory *pb, s
 	int code = read_starts(r, pb, e);
 	for (uint32_t g = 0; code == 0 && g < e->n_generations; g++)
 		code = read_generation(r, pb->generations[g], &e->generations[g]);
-	return code != 0 ? code : read_merged(r, pb, e);
+	if (code == 0)
+		code = read_merged(r, pb, e);
+	return code != 0 ? code : read_placed(r, pb, e);
 }
 
 static bool has_bit(const ProtobufCBinaryData *bits, size_t i)

@@ -33,6 +33,8 @@ NODISCARD int pb_to_settings(const Ananta__ClusterSettings *pb, struct cluster_s
 Ananta__Change **pb_from_changes(struct arena *a, const struct change_list *changes);
 NODISCARD int pb_to_changes(Ananta__Change **pb, size_t n, struct change_list *ret_changes, struct error *err);
 
+Ananta__BucketSet *pb_from_bucket_set(struct arena *a, const struct bucket_set *s);
+NODISCARD int pb_to_bucket_set(const Ananta__BucketSet *pb, struct bucket_set *ret_set, struct error *err);
 Ananta__VipHistory *pb_from_history(struct arena *a, const struct vip_history *h);
 NODISCARD int pb_to_history(const Ananta__VipHistory *pb, struct vip_history **ret_history, struct error *err);
 

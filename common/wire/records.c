@@ -314,7 +314,34 @@ static int take_counts(const struct field *f, const ProtobufCMessage *pb, const 
 static const struct pb_codec counts_codec = { put_counts, take_counts };
 #define release_counts nullptr
 
+static bool put_buckets(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
+                        const ProtobufCFieldDescriptor *d)
+{
+	*(Ananta__BucketSet **)pb_slot(pb, d) = pb_from_bucket_set(a, member);
+	return *(Ananta__BucketSet **)pb_slot(pb, d) != nullptr;
+}
+
+static int take_buckets(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
+                        void *member, struct error *err)
+{
+	return pb_to_bucket_set(*(Ananta__BucketSet **)pb_slot(pb, d), member, err);
+}
+static const struct pb_codec buckets_codec = { put_buckets, take_buckets };
+
+static void release_buckets(void *member)
+{
+	memory_free(((struct bucket_set *)member)->items);
+	*(struct bucket_set *)member = (struct bucket_set){};
+}
+
 // ---- the records of the replicated state ----
+
+ROWS(owner_report) = {
+	{ ADDR(owner_report, vip) },           { ADDR(owner_report, dip) },
+	{ NUMBER(owner_report, port) },        { NUMBER(owner_report, protocol) },
+	{ FLAG(owner_report, has_forgotten) }, { OWN(buckets, "buckets", owner_report, buckets) },
+};
+RECORD_OF(owner_report, "a report of moved flows");
 
 ROWS(event) = {
 	{ NUMBER(cluster_event, seq) },  { NUMBER(cluster_event, time_ms) }, { TEXT(cluster_event, what) },
@@ -371,6 +398,7 @@ ROWS(command) = {
 	{ NUMBER(state_command, time_ms) },
 	{ NUMBER(state_command, clock_error_ms) },
 	{ GROWING("events", state_command, events), .record = &event_record },
+	{ GROWING("owner_reports", state_command, owner_reports), .record = &owner_report_record },
 	{ TEXT(state_command, author) },
 	{ .type = FIELD_NUMBER, AS("since_version", state_command, terms.since_version) },
 	{ GROWING("expects", state_command, terms.expects), .record = &expect_record },
@@ -838,6 +866,14 @@ ROWS(health) = {
 	{ LIST_AT("results", FIELD_LIST, health_report, n, items), .grows = true, .record = &probe_result_record },
 };
 RECORD_OF(health, "a report of probes");
+
+ROWS(owner_reports) = {
+	{ NUMBER(owner_reports, version) },
+	{ NUMBER(owner_reports, age_ms) },
+	{ GROWING("items", owner_reports, list), .most = OWNER_REPORTS_MAX, .is_closed = true,
+	  .record = &owner_report_record },
+};
+RECORD_OF(owner_reports, "reports of moved flows");
 
 // ---- between managers and operators ----
 
@@ -1504,5 +1540,6 @@ const struct message_body message_bodies[] = {
 	PART(VIP_MOVE_REQUEST, VIP_MOVE_REQUEST, vip_move, vip_move),
 	PART(SAMPLE_REQUEST, SAMPLE_REQUEST, dip_sample, sample),
 	PART(SAMPLE_REPORT, SAMPLE_REPORT, dip_sample, sample),
+	PART(OWNER_REPORTS, OWNER_REPORTS, owner_reports, owner_reports),
 	{ 0 },
 };

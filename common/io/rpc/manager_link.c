@@ -184,6 +184,7 @@ static void on_update(struct manager_link *l, struct message *m)
 	l->has_had_leader = true;
 	l->offers_status = m->wants_status_links;
 	l->history = m->history;
+	l->site_schema = m->schema;
 	l->ping_ms = m->ping_ms;
 	link_on_update_part(l, &m->update);
 }
@@ -548,6 +549,11 @@ uint64_t manager_link_received_bytes(const struct manager_link *l)
 bool manager_link_is_up(const struct manager_link *link)
 {
 	return link->is_up;
+}
+
+uint32_t manager_link_site_schema(const struct manager_link *link)
+{
+	return link->site_schema;
 }
 
 bool manager_link_has_networks(const struct manager_link *link)

@@ -81,6 +81,9 @@ void manager_link_destroy(struct manager_link *link);
 bool manager_link_is_up(const struct manager_link *link);
 uint64_t manager_link_received_bytes(const struct manager_link *l); // of all messages so far
 
+// Returns the schema of the site as of the last update, or 0 before the first one.
+uint32_t manager_link_site_schema(const struct manager_link *link);
+
 // Has any reply said that the cluster has `networks.prefixes`?
 bool manager_link_has_networks(const struct manager_link *link);
 

@@ -61,6 +61,7 @@
 	X(fail_static, GAUGE, "1 while no host is marked as gone because too many are not connected.") \
 	X(health_reports, COUNTER, "Reports of probe results received from agents.") \
 	X(health_results_dropped, COUNTER, "Probe results that were not kept because there were too many.") \
+	X(owner_reports, COUNTER, "Reports of moved flows that were proposed, to shorten a history.") \
 	X(marks_proposed, COUNTER, "Marks of unhealthy backends and gone hosts that were set or removed.") \
 	X(marks_failed, COUNTER, "Commands with health marks that failed and were retried.") \
 	X(events, COUNTER, "Events of the site.") \

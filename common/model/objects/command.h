@@ -6,6 +6,7 @@
 #include "common/model/event.h"
 #include "common/model/lease.h"
 #include "common/model/objects/object.h"
+#include "common/model/objects/owner_report.h"
 #include "common/model/objects/transaction.h"
 #include "common/model/objects/vip_version.h"
 #include "common/model/time_spans.h"
@@ -25,6 +26,7 @@ struct state_command {
 	struct change_list changes;
 	struct snat_op_list ops;
 	struct event_list events; // that the leader saw; what the changes themselves bring is not among them
+	struct owner_report_list owner_reports; // the leader proposes them in a command of their own
 	struct command_terms terms;
 	char author[AUTHOR_BYTES]; // who asked for the changes; "": the managers themselves, or not known
 	char from[IP_ENDPOINT_TEXT_BYTES]; // where the author was connected from, for the audit record
@@ -59,6 +61,7 @@ static inline void state_command_fini(struct state_command *c)
 	change_list_fini(&c->changes);
 	snat_op_list_fini(&c->ops);
 	event_list_fini(&c->events);
+	owner_report_list_fini(&c->owner_reports);
 	command_terms_fini(&c->terms);
 	state_part_fini(&c->restore);
 }

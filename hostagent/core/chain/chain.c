@@ -92,7 +92,6 @@ static struct chain_step give_away(const struct bucket_owners *owners, const str
 	if (m.hops >= CHAIN_HOPS_MAX)
 		return adopt_or(p, DROP_CHAIN_LOOP);
 	m.is_adopt = true;
-	m.has_wrapped |= p->is_vacant && m.hops == 1;
 	return forward_to(owners->dips[0], m);
 }
 
@@ -111,12 +110,6 @@ static struct chain_step end_walk(const struct bucket_owners *owners, const stru
 	if (owners->more != MORE_NONE)
 		return (struct chain_step){ .action = CHAIN_SEARCH, .mark = mark_format(&m) };
 	return nobody_knows_it(owners, p, m);
-}
-
-bool chain_says_vacant(const struct bucket_owners *owners, uint16_t mark)
-{
-	const struct mark m = mark_parse(mark, owners);
-	return m.is_adopt && m.has_wrapped && m.hops == 2 && m.list != LISTS_DIFFER && owners->n == 2;
 }
 
 uint16_t chain_search_mark(const struct bucket_owners *owners, uint16_t mark, enum search_round round)

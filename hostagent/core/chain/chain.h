@@ -34,9 +34,6 @@
 // With equal views OWNERS_MAX - 1 hops ask everyone, one more brings it to the present owner, and one more is for a start at
 // somebody who is no owner.
 //
-// With ADOPT, nobody reads bit 6 any more. After two hops it says that the sender is *vacant*: it gets no new flows,
-// and has no datagram flow of the VIP. The present owner may then stop asking it (path/cache/services.h).
-//
 // Packets that were cut out of a large frame of a mux count up from ENCAP_COUNTED, without bit 15, and say nothing.
 //
 // The marks of a mux (encap.h) lack bit 15, too. With ENCAP_PASSED_PIN, whoever knows the flow pins it anew.
@@ -98,7 +95,6 @@ struct chain_packet {
 	const struct chain_asked *asked; // before it
 	bool is_present; // that DIP gets new connections
 	bool can_adopt; // it serves the endpoint, by its configuration
-	bool is_vacant;
 	bool has_ended_flow; // that DIP is an earlier owner, and a connection with this tuple has ended there
 };
 
@@ -113,9 +109,6 @@ struct chain_step {
 
 // Of a packet whose flow is not known where it is.
 struct chain_step chain_decide(const struct bucket_owners *owners, const struct chain_packet *p);
-
-// Has the only earlier owner of this bucket returned the packet, and said that it is vacant?
-bool chain_says_vacant(const struct bucket_owners *owners, uint16_t mark);
 
 // The mark with which a search goes on from a holder that has these owners.
 uint16_t chain_search_mark(const struct bucket_owners *owners, uint16_t mark, enum search_round round);

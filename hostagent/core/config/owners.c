@@ -132,7 +132,7 @@ int owners_create_next(struct addr_handles *handles, const struct vip_history *v
 	// SYNs search in all buckets only where the managers expect it, and have chosen the keepers for it.
 	const enum fold_depth depth = endpoint_history_present(h)->is_by_client ? FOLD_ALL : FOLD_UNTIL_CROWDED;
 	const struct fold_options options = { .depth = depth,
-		                                  .keeps_tables = h->n_generations > 1,
+		                                  .keeps_tables = h->n_generations > 1 || h->n_merged > 0,
 		                                  .before = before != NULL ? &before->history : NULL };
 	struct endpoint_owners *o = memory_array(1, sizeof *o);
 	if (o == NULL)

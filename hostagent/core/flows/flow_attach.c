@@ -175,6 +175,11 @@ uint64_t *flow_table_config_version(const struct flow_table *t)
 	return &header_of(t)->config_version;
 }
 
+struct flow_losses *flow_table_losses(const struct flow_table *t)
+{
+	return &header_of(t)->losses;
+}
+
 uint32_t flow_table_capacity_of(const void *block, size_t n_bytes, uint64_t owner)
 {
 	struct flow_table_header h;
@@ -212,6 +217,7 @@ uint32_t flow_table_copy(struct flow_table *t, const struct flow_table *from)
 {
 	uint32_t n_left = 0;
 	header_of(t)->config_version = header_of(from)->config_version;
+	header_of(t)->losses = header_of(from)->losses;
 	for (uint32_t i = 0; i < from->high_water; i++) {
 		const struct flow_entry *e = &from->entries[i];
 		if (e->state == FLOW_FREE)

@@ -231,6 +231,15 @@ uint32_t flow_table_copy(struct flow_table *t, const struct flow_table *from);
 // Where the table keeps the version of the newest configuration that its flows began under; 0: not known.
 uint64_t *flow_table_config_version(const struct flow_table *t);
 
+// When flows of open connections were last lost, by now_s plus 1, or 0 for never (path/conntrack/losses.h).
+struct flow_losses {
+	uint32_t own_s; // in a bucket of the flow's own DIP
+	uint32_t moved_s; // in any bucket
+};
+
+// Returns where the table keeps those times.
+struct flow_losses *flow_table_losses(const struct flow_table *t);
+
 // Sets how many entries flows may take: from high_water up to the capacity.
 void flow_table_set_usable(struct flow_table *t, uint32_t n);
 

@@ -17,7 +17,7 @@ struct flow_table_header {
 	uint64_t owner;
 	uint64_t check; // of all above, whatever the layout's version
 	uint64_t config_version; // flow_table_config_version
-	uint64_t reserved;
+	struct flow_losses losses; // flow_table_losses
 };
 
 _Static_assert(sizeof(struct flow_table_header) == 64, "entries stay aligned to cache lines");

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
@@ -54,6 +55,7 @@ void agent_put_port_mtus(struct agent *a, const uint16_t *mtus)
 void agent_use_flows(struct agent *a, const struct flow_table *flows)
 {
 	a->flows = *flows;
+	losses_restore(a);
 	memset(&a->dip_flows, 0, sizeof a->dip_flows);
 	memset(a->news.unlisted, 0, sizeof a->news.unlisted);
 	if (a->meters != NULL)

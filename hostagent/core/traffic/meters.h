@@ -81,7 +81,6 @@ struct meters {
 	uint16_t chains[METERS_CHAINS];
 	uint16_t n_of_dip[METERS_DIP_BINS]; // by meters_bin_of
 	uint16_t of_datagrams[METERS_PAIR_BINS]; // by meters_bin_of_pair: the meter of the latest first fragment
-	uint32_t n_datagram_flows[METERS_PAIR_BINS]; // likewise, with a meter or without
 	struct recent_hashes served; // meter and client
 	struct recent_hashes timed_out; // client
 	struct recent_hashes dropped; // attempt

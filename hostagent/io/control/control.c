@@ -302,6 +302,10 @@ static int use_changes(struct control *c, const struct config_change *change)
 	long_work_begin(); // it may build the whole configuration, and close ports
 	int code = config_change_is_empty(change) ? 0 : use_store(c, change);
 	long_work_end();
+	if (code != 0)
+		owner_reporter_stop(&c->owner_reporter);
+	else if (!config_change_is_empty(change))
+		owner_reporter_on_config(&c->owner_reporter);
 	if (code == 0 && concerns_vms(c, change)) // DIPs may have left
 		code = snat_control_on_config(&c->snat, &c->store);
 	return code;
@@ -699,6 +703,15 @@ static void init_lister(struct control *c)
 	c->lister.timer.data = c;
 }
 
+static void init_owner_reporter(struct control *c)
+{
+	c->owner_reporter = (struct owner_reporter){
+		.dp = c->dp, .store = &c->store, .host = c->config->node.name, .handles = c->handles, .link = &c->link
+	};
+	uv_timer_init(c->loop, &c->owner_reporter.timer);
+	c->owner_reporter.timer.data = c;
+}
+
 static const char *judge_interface(const char *interface, char *buf, void *user)
 {
 	return data_plane_judge_interface(((const struct control *)user)->dp, interface, buf);
@@ -835,12 +848,13 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	c->claims = (struct claim_control){ .dp = dp, .announcer = &c->announcer, .store = &c->store };
 	uv_timer_init(loop, &c->claims.timer);
 	init_lister(c);
+	init_owner_reporter(c);
 	c->tend.data = c->orders.data = c->reports.data = c->vm_events.data = c->claims.timer.data = c;
 	CHECK(uv_poll_init(loop, &c->reports, data_plane_report_fd(c->dp)) == 0); // an eventfd can be polled
 	uv_poll_start(&c->reports, UV_READABLE, on_reports);
 	CHECK(uv_poll_init(loop, &c->vm_events, data_plane_vm_events_fd(c->dp)) == 0);
 	uv_poll_start(&c->vm_events, UV_READABLE, on_vm_events);
-	c->n_open_handles = 8;
+	c->n_open_handles = 9;
 	if (link_watch_open(&c->links, loop, on_links, c, err) == 0)
 		c->n_open_handles++;
 	else
@@ -934,6 +948,8 @@ void control_destroy(struct control *c)
 	c->capture = NULL;
 	connection_lister_cancel(&c->lister, 0);
 	uv_close((uv_handle_t *)&c->lister.timer, on_handle_closed);
+	owner_reporter_stop(&c->owner_reporter);
+	uv_close((uv_handle_t *)&c->owner_reporter.timer, on_handle_closed);
 	uv_close((uv_handle_t *)&c->tend, on_handle_closed);
 	uv_close((uv_handle_t *)&c->boot_wait, on_handle_closed);
 	uv_close((uv_handle_t *)&c->orders, on_handle_closed);

@@ -27,6 +27,7 @@
 #include "hostagent/io/local_socket.h"
 #include "hostagent/io/mac_learner.h"
 #include "hostagent/io/move_control.h"
+#include "hostagent/io/owner_reporter.h"
 #include "hostagent/io/health/prober.h"
 #include "hostagent/io/snat/snat_control.h"
 #include "hostagent/io/health/traffic_control.h"
@@ -82,6 +83,7 @@ struct control {
 	struct local_socket *socket;
 	struct capture_node *capture;
 	struct connection_lister lister;
+	struct owner_reporter owner_reporter;
 	uv_timer_t tend;
 	bool tends_soon;
 	uint64_t began_ms; // of the loop

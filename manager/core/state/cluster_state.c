@@ -356,6 +356,7 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	const struct command_terms *terms = &command->terms;
 	bool is_empty = command->changes.n + command->ops.n + command->events.n == 0 && terms->stage.id == 0 &&
 	                terms->since_version == 0 && terms->schema == 0;
+	p->owner_reports = &command->owner_reports;
 	if (cluster_state_follow(s, is_empty, p) != 0 || append_events(s, &command->events, p, &r->omitted_events) != 0)
 		return ERR_NO_MEMORY;
 	if (cluster_state_name_former_members(s, p) != 0)

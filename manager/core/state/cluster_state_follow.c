@@ -307,6 +307,7 @@ static int update_histories(struct cluster_state *s, const struct addr_list *vip
 	int code = cluster_state_collect_old_vips(&p->undo, &old);
 	for (uint32_t i = 0; code == 0 && i < vips->n; i++) {
 		struct generations_before before = before_of(s, &old, &at, &vips->items[i]);
+		before.reports = p->owner_reports;
 		code = update_history(s, &vips->items[i], &before, p);
 	}
 	memory_free(old.items);
@@ -522,6 +523,8 @@ int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress
 		code = cluster_state_follow_pools(s, p);
 	if (code == 0)
 		code = is_empty ? list_expired_vips(s, p->now_ms, &vips) : list_touched_vips(s, &p->touched, &vips);
+	for (uint32_t i = 0; code == 0 && p->owner_reports != NULL && i < p->owner_reports->n; i++)
+		code = addr_list_append(&vips, &p->owner_reports->items[i].vip);
 	if (code == 0 && p->raises_schema)
 		code = list_vips_of_schema(s, &vips);
 	addr_list_make_set(&vips);

@@ -8,6 +8,7 @@
 struct progress {
 	uint64_t now_ms; // the state's time
 	const struct command_terms *terms; // that the command is bound to
+	const struct owner_report_list *owner_reports; // that it brings; NULL: none
 	uint64_t read_version; // at which something that it has read was changed last
 	struct identity author; // IDENTITY_NONE: no rights are checked
 	uint32_t schema; // of the state, after the command

@@ -3,11 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/backend_rank.h"
 #include "common/model/limits.h"
 #include "common/model/objects/machine.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/schema.h"
+#include "manager/core/state/merged_owners.h"
 #include "manager/core/state/slow_start.h"
 
 // ---- lists of generations ----
@@ -38,90 +40,17 @@ static void endpoint_fini(struct endpoint_history *h)
 		drop_generation(h, h->n_generations - 1);
 	memory_free(h->generations);
 	memory_free(h->starts);
-	memory_free(h->merged);
+	endpoint_history_free_merged(h);
 	memory_free(h->idle_backups);
 }
 
-// ---- merged owners ----
-
-static uint64_t merged_expire_ms(const struct merged_owner *m, const struct vip_config *vip)
-{
-	return ((uint64_t)m->until_s + vip->drain_s) * 1000;
-}
-
-// A DIP that is detached has lost its connections, so replaced VMs do not pile up.
-static void prune_merged(const struct store *store, const struct vip_config *vip, uint64_t now_ms,
-                         struct endpoint_history *h)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < h->n_merged; i++)
-		if (merged_expire_ms(&h->merged[i], vip) > now_ms &&
-		    store_lookup_member(store, &vip->vip, &h->merged[i].dip) != NULL)
-			h->merged[n++] = h->merged[i];
-	h->n_merged = n;
-}
-
-static int merge_oldest(const struct store *store, const struct ip_addr *vip, struct endpoint_history *h)
-{
-	const struct generation *g = &h->generations[0];
-	const uint32_t until_s = (uint32_t)((h->generations[1].since_ms + 999) / 1000);
-	struct merged_owner *all = memory_array(h->n_merged + g->n_members, sizeof *all);
-	if (all == NULL)
-		return ERR_NO_MEMORY;
-	uint32_t n = 0;
-	uint32_t k = 0;
-	for (uint32_t i = 0; i < g->n_members; i++) {
-		const struct ip_addr *dip = &g->members[i].dip;
-		while (k < h->n_merged && ip_addr_compare(&h->merged[k].dip, dip) < 0)
-			all[n++] = h->merged[k++];
-		k += k < h->n_merged && ip_addr_equal(&h->merged[k].dip, dip);
-		if (store_lookup_member(store, vip, dip) != NULL)
-			all[n++] = (struct merged_owner){ .dip = *dip, .until_s = until_s };
-	}
-	while (k < h->n_merged)
-		all[n++] = h->merged[k++];
-	memory_free(h->merged);
-	h->merged = all;
-	h->n_merged = n;
-	return 0;
-}
-
 // The oldest generation goes before its time.
-static int push_out_oldest(const struct store *store, const struct ip_addr *vip, struct endpoint_history *h)
+static int push_out_oldest(const struct merge_facts *f, struct endpoint_history *h)
 {
-	if (!replays_before(store, SCHEMA_SCALE) && merge_oldest(store, vip, h) != 0)
-		return ERR_NO_MEMORY;
+	if (!replays_before(f->store, SCHEMA_SCALE))
+		TRY(merged_owners_take_oldest(f, h, false));
 	drop_generation(h, 0);
 	return 0;
-}
-
-static uint32_t count_merged_before(const struct vip_history *h, uint32_t end_s)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t k = 0; k < h->endpoints[i].n_merged; k++)
-			n += h->endpoints[i].merged[k].until_s < end_s;
-	return n;
-}
-
-// Forgets the n oldest ones.
-static void forget_merged(struct vip_history *h, uint32_t n)
-{
-	uint32_t last_s = 0; // of the latest that goes
-	for (uint32_t bit = 1u << 31; bit != 0; bit >>= 1)
-		last_s |= count_merged_before(h, last_s | bit) < n ? bit : 0;
-	uint32_t n_of_last = n - count_merged_before(h, last_s);
-	for (uint32_t i = 0; i < h->n_endpoints; i++) {
-		struct endpoint_history *e = &h->endpoints[i];
-		uint32_t n_kept = 0;
-		for (uint32_t k = 0; k < e->n_merged; k++) {
-			if (e->merged[k].until_s == last_s && n_of_last > 0)
-				n_of_last--;
-			else if (e->merged[k].until_s >= last_s)
-				e->merged[n_kept++] = e->merged[k];
-		}
-		e->n_merged = n_kept;
-	}
 }
 
 // ---- members ----
@@ -358,11 +287,7 @@ static int copy_generations(const struct endpoint_history *from, struct endpoint
 		g.members = memory_copy(g.members, g.n_members * sizeof *g.members);
 		code = g.members == NULL ? ERR_NO_MEMORY : append_generation(to, &g);
 	}
-	if (code != 0 || from->n_merged == 0)
-		return code;
-	to->merged = memory_copy(from->merged, from->n_merged * sizeof *to->merged);
-	to->n_merged = from->n_merged;
-	return to->merged == NULL ? ERR_NO_MEMORY : 0;
+	return code != 0 ? code : endpoint_history_copy_merged(from, to);
 }
 
 // The generations that it had. One that was not listed had its whole configuration, since when nobody knows, and was not by client.
@@ -419,14 +344,49 @@ static const struct generation *find_serving(const struct generations_before *be
 	return h->n_generations == 0 || (listed != NULL && listed->is_refusing) ? NULL : endpoint_history_present(h);
 }
 
-static int next_endpoint(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
-                         const struct generations_before *before, uint64_t now_ms, struct endpoint_history *h,
-                         struct endpoint_verdict *ret_verdict)
+static int take_reports(const struct generations_before *before, const struct ip_addr *vip, struct endpoint_history *h,
+                        uint32_t *size)
 {
+	for (uint32_t i = 0; before->reports != NULL && h->n_generations > 0 && i < before->reports->n; i++) {
+		const struct owner_report *r = &before->reports->items[i];
+		if (r->port == h->port && r->protocol == h->protocol && ip_addr_equal(&r->vip, vip))
+			TRY(merged_owners_take_report(h, r, size));
+	}
+	return 0;
+}
+
+// A report names a generation by its time, so two of them must not begin in the same millisecond.
+static uint64_t find_next_since_ms(const struct merge_facts *f, const struct endpoint_history *h)
+{
+	if (f->store->schema < SCHEMA_OWNER_REPORTS || h->n_generations == 0)
+		return f->now_ms;
+	const uint64_t present_ms = endpoint_history_present(h)->since_ms;
+	return f->now_ms > present_ms ? f->now_ms : present_ms + 1;
+}
+
+static int drop_old_generations(const struct merge_facts *f, struct endpoint_history *h)
+{
+	for (;; drop_generation(h, 0)) {
+		if (merged_owners_replace_oldest(f, h))
+			continue;
+		if (expire_ms(h, f->vip) > f->now_ms)
+			break;
+		TRY(merged_owners_take_oldest(f, h, true));
+	}
+	merged_owners_prune(f, h);
+	return h->n_generations > GENERATIONS_MAX ? push_out_oldest(f, h) : 0;
+}
+
+static int next_endpoint(const struct merge_facts *f, const struct endpoint *e, const struct generations_before *before,
+                         uint32_t *size, struct endpoint_history *h, struct endpoint_verdict *ret_verdict)
+{
+	const struct store *store = f->store;
+	const struct vip_config *vip = f->vip;
 	struct generation g;
 	*h = (struct endpoint_history){ .port = e->port, .protocol = e->protocol };
-	if (generations_had(before, h) != 0 || next_members(store, vip, e, h, now_ms, &g, ret_verdict) != 0)
-		return ERR_NO_MEMORY;
+	TRY(generations_had(before, h));
+	TRY(take_reports(before, &vip->vip, h, size));
+	TRY(next_members(store, vip, e, h, find_next_since_ms(f, h), &g, ret_verdict));
 	h->is_refusing = ret_verdict->is_refusing;
 	h->is_down = ret_verdict->state != ENDPOINT_SERVED && !replays_before(store, SCHEMA_SEAMS) &&
 	             store_is_on_segment(store, vip);
@@ -438,24 +398,20 @@ static int next_endpoint(const struct store *store, const struct vip_config *vip
 		                                    .has_room = !replays_before(store, SCHEMA_SCALE),
 		                                    .serving =
 		                                        ret_verdict->state == ENDPOINT_SERVED ? find_serving(before, h) : NULL,
-		                                    .now_ms = now_ms };
+		                                    .now_ms = f->now_ms };
 	if (!replays_before(store, SCHEMA_SERVICES) && slow_start_apply(&facts, h, &g) != 0) {
 		memory_free(g.members);
 		return ERR_NO_MEMORY;
 	}
-	if (begin_generation(h, &g) != 0)
-		return ERR_NO_MEMORY;
-	while (expire_ms(h, vip) <= now_ms)
-		drop_generation(h, 0);
-	prune_merged(store, vip, now_ms, h);
-	return h->n_generations > GENERATIONS_MAX ? push_out_oldest(store, &vip->vip, h) : 0;
+	TRY(begin_generation(h, &g));
+	return drop_old_generations(f, h);
 }
 
 // ---- a VIP ----
 
-static int limit_members(const struct store *store, struct vip_history *h)
+static int limit_members(const struct merge_facts *f, struct vip_history *h)
 {
-	for (uint32_t n_all; (n_all = vip_history_count_members(h)) > HISTORY_MEMBERS_MAX;) {
+	for (uint32_t n_all; (n_all = vip_history_size(h)) > HISTORY_MEMBERS_MAX;) {
 		uint32_t n_most = 0;
 		struct endpoint_history *largest = NULL;
 		for (uint32_t i = 0; i < h->n_endpoints; i++) {
@@ -466,10 +422,10 @@ static int limit_members(const struct store *store, struct vip_history *h)
 			largest = &h->endpoints[i];
 		}
 		if (largest == NULL) {
-			forget_merged(h, n_all - HISTORY_MEMBERS_MAX);
+			merged_owners_make_room(h, n_all - HISTORY_MEMBERS_MAX);
 			break;
 		}
-		if (push_out_oldest(store, &h->vip, largest) != 0)
+		if (push_out_oldest(f, largest) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -504,15 +460,15 @@ static int find_gone(const struct store *store, struct vip_history *h)
 	return h->gone == NULL || h->silent == NULL ? ERR_NO_MEMORY : 0;
 }
 
-static int next_endpoints(const struct store *store, const struct vip_config *vip,
-                          const struct generations_before *before, uint64_t now_ms, struct vip_history *h,
+static int next_endpoints(const struct merge_facts *f, const struct generations_before *before, struct vip_history *h,
                           struct endpoint_verdict *verdicts)
 {
+	const struct vip_config *vip = f->vip;
+	uint32_t size = before->history != NULL ? vip_history_size(before->history) : 0;
 	h->endpoints = memory_array(vip->n_endpoints, sizeof *h->endpoints);
 	int code = h->endpoints == NULL ? ERR_NO_MEMORY : 0;
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)
-		code = next_endpoint(store, vip, &vip->endpoints[i], before, now_ms, &h->endpoints[h->n_endpoints++],
-		                     &verdicts[i]);
+		code = next_endpoint(f, &vip->endpoints[i], before, &size, &h->endpoints[h->n_endpoints++], &verdicts[i]);
 	return code;
 }
 
@@ -546,10 +502,11 @@ int generations_next(const struct store *store, const struct vip_config *vip, co
 		return ERR_NO_MEMORY;
 	h->vip = vip->vip;
 	h->is_withdrawn = generations_is_withdrawn(store, vip);
-	int code = next_endpoints(store, vip, before, now_ms, h, ret_verdicts);
+	const struct merge_facts facts = { .store = store, .vip = vip, .now_ms = now_ms };
+	int code = next_endpoints(&facts, before, h, ret_verdicts);
 	if (code == 0) {
 		leave_out_plain(vip, h);
-		code = limit_members(store, h);
+		code = limit_members(&facts, h);
 	}
 	if (code == 0) {
 		leave_out_plain(vip, h);
@@ -595,7 +552,7 @@ uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_con
 		first = ms < first ? ms : first;
 		first = step_ms < first ? step_ms : first;
 		for (uint32_t k = 0; k < h->endpoints[i].n_merged; k++) {
-			const uint64_t merged_ms = merged_expire_ms(&h->endpoints[i].merged[k], vip);
+			const uint64_t merged_ms = merged_owner_expire_ms(&h->endpoints[i].merged[k], vip);
 			first = merged_ms < first ? merged_ms : first;
 		}
 	}

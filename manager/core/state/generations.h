@@ -18,13 +18,12 @@
 //   by client       as the endpoint's affinity says
 //   weights         those of the configuration, but during a slow start (slow_start.h)
 //   generation      begins when the eligible (DIP, weight) set changes, or whether it is by client; an older one is kept until
-//                   drain_s have passed since it was last the present one
+//                   the agents of its members have reported, and at most for drain_s after it was last the present one
 //   repeated set    a set that becomes present again is kept once, in its new place: owner histories come out the same, and
 //                   DIPs that flap push nothing out
 //   limits          GENERATIONS_MAX of an endpoint, the oldest goes; HISTORY_MEMBERS_MAX of a VIP, the oldest of the endpoint
 //                   with the most members goes
-//   merged          the members of a generation that goes at a limit stay as merged owners, until it would have
-//                   expired or they are detached. Only if these alone fill the history are the oldest of them forgotten
+//   merged          the members of a generation that goes stay as merged owners while they may have flows (merged_owners.h)
 //   not listed      an endpoint whose only generation is its whole configuration, unless it refuses, is_down or is by
 //                   client; one that never had a DIP; a VIP without any other has no history
 //   begin anew      an endpoint that was not there before the command, and all of a VIP that was not there all the time
@@ -35,6 +34,7 @@
 
 #include <stdint.h>
 
+#include "common/model/objects/owner_report.h"
 #include "common/model/objects/store.h"
 #include "manager/core/state/endpoint_states.h"
 
@@ -42,6 +42,7 @@
 struct generations_before {
 	const struct vip_config *config; // NULL: the VIP was not there, or not all the time
 	const struct vip_history *history; // NULL: none
+	const struct owner_report_list *reports; // that the command brings, of any VIPs; NULL: none
 };
 
 // Where the new connections of an endpoint go, and the facts behind it.

@@ -10,7 +10,7 @@ static enum room find_room(const struct vip_config *vip, const struct vip_histor
                            const struct endpoint_history *h)
 {
 	const uint32_t n_generations = h != nullptr ? h->n_generations : 1;
-	const uint32_t n_members = history != nullptr ? vip_history_count_members(history) : 0;
+	const uint32_t n_members = history != nullptr ? vip_history_size(history) : 0;
 	uint32_t n_next = 0;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n_next += vip->endpoints[i].slow_start_s != 0 ? 2 * vip->endpoints[i].n_dips : 0;

@@ -25,6 +25,7 @@
 #include "manager/io/services/clock_service.h"
 #include "manager/io/services/connections_service.h"
 #include "manager/io/services/explain_service.h"
+#include "manager/io/services/history_watch.h"
 #include "manager/io/health/health_service.h"
 #include "manager/io/snat/leases_query.h"
 #include "manager/io/services/members_service.h"
@@ -220,6 +221,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                     .take_of_node = on_health },
 		[MESSAGE_SAMPLE_REPORT] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
 		                            .take_of_node = traffic_service_on_sample },
+		[MESSAGE_OWNER_REPORTS] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
+		                            .take_of_node = history_watch_on_reports },
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_explain_reply },
 		// The leader answers without a read barrier: the answer comes from muxes and agents, not from the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .take = on_explain_request },

@@ -173,11 +173,17 @@ FOR_EACH_FAMILY bool has_usual_source(const struct agent *a, const struct packet
 	       (!a->has_self_calls || agent_config_lookup_dip(a->config, packet_sender(a, p)) == AGENT_NO_PORT);
 }
 
-static HOT_PATH bool has_history(const struct agent_config *c, const struct packet *p)
+// A history may last as long as a connection does. A SYN need not ask it at a DIP that gets new connections.
+APART static bool asks_history(const struct agent_config *c, const struct packet *p)
 {
-	if (__builtin_expect(c->n_hashed_owners == 0, 1))
-		return false;
-	return agent_config_find_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP) != nullptr;
+	const struct endpoint_owners *o = agent_config_find_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP);
+	return o != nullptr &&
+	       (p->mark != 0 || o->history.is_by_client || o->history.has_candidates || !owners_is_present(o, p->dip));
+}
+
+static HOT_PATH bool needs_chain(const struct agent_config *c, const struct packet *p)
+{
+	return __builtin_expect(c->n_hashed_owners != 0, 0) && asks_history(c, p);
 }
 
 // ---- Both directions ----
@@ -191,7 +197,7 @@ FOR_EACH_FAMILY bool deliver(struct agent *a, struct agent_packet *io, bool is_i
 		return false;
 	if (target->endpoint == nullptr || target->endpoint->has_scalar_syns != 0 || !is_free(a, p->hash) ||
 	    !is_free(a, target->reply_hash) || !has_usual_source(a, p, is_ip6) ||
-	    !burst_port_takes(a, p->port, p->ip.l3_bytes) || has_history(c, p) ||
+	    !burst_port_takes(a, p->port, p->ip.l3_bytes) || needs_chain(c, p) ||
 	    (c->has_walls[p->port] && !walls_allow(a, p, FLOW_INBOUND)))
 		return false;
 	io->reason = DROP_NONE;

@@ -33,7 +33,6 @@ static void count_open(struct agent *a, uint16_t number, int change)
 	struct unlisted_count *of_dip = &a->news.unlisted[addr_ref_is_handle(meter->key.dip)];
 	meter->n_unlisted += (uint32_t)change;
 	meter->counts.open += (uint64_t)change;
-	a->meters->n_datagram_flows[meters_bin_of_pair(meter->key.vip, meter->key.dip)] += (uint32_t)change;
 	__atomic_store_n(&of_dip->dip.value, meter->key.dip.value, __ATOMIC_RELAXED);
 	counter_add(&of_dip->n, (uint64_t)change);
 }

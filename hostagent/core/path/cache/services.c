@@ -11,61 +11,24 @@
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/output/rewrite.h"
 
-#define VACANT_S 30u // how long an earlier owner counts as vacant, unless the configuration changes
-
-// ---- Vacant owners (chain/chain.h) ----
-
-static uint64_t hash_vacancy(const struct agent *a, const struct endpoint_owners *o, struct addr_ref dip)
-{
-	return hash_mix64(hash_mix64(a->config->serial << 32 | o->vip.value) ^ ((uint64_t)o->vip_port << 32 | dip.value));
-}
-
-static bool is_vacant(const struct agent *a, const struct endpoint_owners *o, struct addr_ref dip)
-{
-	const uint64_t hash = hash_vacancy(a, o, dip);
-	const struct vacancy *v = &a->vacancies[hash % VACANCIES];
-	return v->tag == hash >> 32 && a->flows.now_s < v->until_s;
-}
-
-static void hear_vacancy(struct agent *a, const struct flow_entry *flow, uint16_t mark)
-{
-	const struct endpoint_owners *o = chain_owners_of_flow(a, flow);
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
-	struct bucket_owners bucket;
-	if (o == nullptr || o->history.is_by_client || !chain_owners(a, &tuple, &bucket) ||
-	    !chain_says_vacant(&bucket, mark) || owners_is_present(o, bucket.dips[1]))
-		return;
-	const uint64_t hash = hash_vacancy(a, o, bucket.dips[1]);
-	a->vacancies[hash % VACANCIES] = (struct vacancy){ (uint32_t)(hash >> 32), a->flows.now_s + VACANT_S };
-}
-
 // ---- Where a flow may begin ----
 
-static bool is_alone_in(const struct agent *a, const struct endpoint_owners *o, uint32_t bucket, struct addr_ref dip)
+static bool is_alone_in(const struct endpoint_owners *o, uint32_t bucket, struct addr_ref dip)
 {
 	const uint16_t *owners = o->history.owners[bucket];
-	if (!addr_ref_equal(o->dips[owners[0]], dip) || (o->history.has_more != nullptr && o->history.has_more[bucket]))
-		return false;
-	for (uint32_t i = 1; i < OWNERS_MAX && owners[i] != OWNER_NONE; i++)
-		if (!is_vacant(a, o, o->dips[owners[i]]))
-			return false;
-	return true;
+	return addr_ref_equal(o->dips[owners[0]], dip) && owners[1] == OWNER_NONE;
 }
 
 // Adds a table that marks the buckets whose flows can only be at this DIP. Returns 0 if there is no room.
-static uint32_t copy_buckets(const struct agent *a, struct cache_arena *arena, const struct endpoint_owners *o,
-                             struct addr_ref dip)
+static uint32_t copy_buckets(struct cache_arena *arena, const struct endpoint_owners *o, struct addr_ref dip)
 {
 	const struct cache_table head = { .n_buckets = o->history.n_buckets, .is_by_client = o->history.is_by_client };
-	uint64_t id = hash_mix64(o->fingerprint) ^ dip.value;
-	for (uint32_t i = 0; i < o->n_dips; i++)
-		if (!o->by_dip[i].is_present && is_vacant(a, o, o->by_dip[i].dip))
-			hash_add_number(&id, o->by_dip[i].dip.value);
+	const uint64_t id = hash_mix64(o->fingerprint) ^ dip.value;
 	uint32_t table = cache_arena_find(arena, id);
 	if (table != 0 || (table = cache_arena_add_table(arena, id, head)) == 0)
 		return table;
 	for (uint32_t bucket = 0; bucket < head.n_buckets; bucket++)
-		*cache_arena_owner(arena, table, bucket) = is_alone_in(a, o, bucket, dip);
+		*cache_arena_owner(arena, table, bucket) = is_alone_in(o, bucket, dip);
 	return table;
 }
 
@@ -106,7 +69,7 @@ static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, con
 		return true;
 	if (o->history.earlier != nullptr || o->history.all_have_more)
 		return false;
-	t->entry.table = copy_buckets(a, t->arena, o, flow->dip);
+	t->entry.table = copy_buckets(t->arena, o, flow->dip);
 	t->lacks_slots = t->entry.table == 0;
 	return !t->lacks_slots;
 }
@@ -198,7 +161,7 @@ enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t)
 	e->mss = rewrite_mss(a, t->cookie.port, flow.dip);
 	e->may_open = has_room(a, &flow) && !may_have_earlier_flows(a, t, &flow) && walls_let_begin(a, t, &flow) &&
 	              chain_lets_begin(a, t, &flow);
-	t->is_volatile |= !e->may_open || e->table != 0; // refusals, earlier flows and vacancies end with time
+	t->is_volatile |= !e->may_open; // refusals and earlier flows end with time
 	return PUNT_NONE;
 }
 
@@ -288,8 +251,6 @@ static uint64_t find_permit(struct agent *a, const struct agent_packet *io, cons
 	if (flow == nullptr || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
 	    flow_entry_has_fastpath(flow) || !can_be_followed(flow, d->tcp_flags))
 		return 0;
-	if (flow->protocol == IP_PROTO_UDP && (io->in.mark & be16_from(CHAIN_MARK)) != 0)
-		hear_vacancy(a, flow, be16_to(io->in.mark));
 	const struct cache_entry *e = find_port_entry(a, flow);
 	if (e == nullptr || e->link != a->links[io->port].index || e->ports >> 16 != flow->dip_port ||
 	    (memcmp(e->addr, e->key.dst, sizeof e->addr) == 0) != flow_entry_is_as_is(flow) ||

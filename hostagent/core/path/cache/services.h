@@ -5,7 +5,7 @@
 //   the worker permits any other flow     with a packet that it delivers, if the flow is translated as the entry says
 //
 // After a change of an endpoint's DIPs, a new datagram flow must first be looked for at the earlier owners of its
-// bucket. That ends once they have said that they are vacant (chain/chain.h).
+// bucket. That ends when the history no longer lists them there (explain/moved_scan.h).
 // A permit ends with its entry, and when the worker ends its flow or must check it again (conntrack/flows.h).
 // Threads: the worker of the host's shard.
 #pragma once

@@ -2,6 +2,7 @@
 
 #include "hostagent/core/flows/delivered.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering.h"
 
 void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
@@ -132,6 +133,7 @@ uint32_t agent_flows_expire(struct agent *a, uint32_t budget, bool has_time)
 				continue;
 			if (flow_state_is_query(flow_entry_state(expired[i])) && flow_entry_is_snat(expired[i]))
 				counter_add(&a->counters.snat_lookups_ended, 1);
+			losses_on_forgotten(a, expired[i]);
 			agent_flow_remove(a, expired[i]);
 			n_removed++;
 		}

@@ -37,7 +37,6 @@ static struct client identify_client(const struct agent *a, struct addr_ref addr
 
 void metering_on_adopted(struct agent *a, const struct flow_entry *e)
 {
-	metering_count_datagram_flow(a, e, 1);
 	const bool wants_meter = a->meters != nullptr && !addr_ref_equal(e->vip, e->dip);
 	a->flows.meters[e - a->flows.entries] = METER_NONE;
 	*handshake_of(a, e) = (struct handshake){ .phase = wants_meter ? PHASE_NO_METER_YET : PHASE_DONE };
@@ -299,7 +298,6 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e)
 {
 	struct handshake *h = handshake_of(a, e);
 	const uint16_t number = metering_meter_of(a, e);
-	metering_count_datagram_flow(a, e, UINT32_MAX);
 	if (h->phase == PHASE_NO_METER_YET)
 		stop_waiting(a, h);
 	else if (h->phase != PHASE_DONE)

@@ -41,12 +41,6 @@ static inline uint16_t metering_meter_of(const struct agent *a, const struct flo
 	return a->flows.meters[e - a->flows.entries];
 }
 
-// Returns true if the DIP certainly has no flow of this VIP but those of TCP. False may also mean that this is unknown.
-static inline bool metering_has_no_datagrams(const struct agent *a, struct addr_ref vip, struct addr_ref dip)
-{
-	return a->meters != nullptr && a->meters->n_datagram_flows[meters_bin_of_pair(vip, dip)] == 0;
-}
-
 // Returns the meter of the tuple's endpoint and DIP, and creates it if there is none. Returns METER_NONE if the agent
 // has no meters or no room.
 uint16_t metering_meter_of_endpoint(struct agent *a, const struct flow_tuple *t);

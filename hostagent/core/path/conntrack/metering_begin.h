@@ -91,13 +91,6 @@ static HOT_PATH struct meter *metering_join(struct agent *a, const struct flow_e
 	return meter;
 }
 
-// Adds `change` to the number of datagram flows of the entry's VIP and DIP, unless the flow is TCP.
-static HOT_PATH void metering_count_datagram_flow(struct agent *a, const struct flow_entry *e, uint32_t change)
-{
-	if (e->protocol != IP_PROTO_TCP && a->meters != nullptr)
-		a->meters->n_datagram_flows[meters_bin_of_pair(e->vip, e->dip)] += change;
-}
-
 static HOT_PATH void metering_begin_handshake(struct agent *a, struct meter *meter, uint32_t place, bool is_open,
                                               struct first_packet attempt)
 {
@@ -116,7 +109,6 @@ static HOT_PATH void metering_begin_handshake(struct agent *a, struct meter *met
 static HOT_PATH void metering_on_opened(struct agent *a, const struct flow_entry *e, uint32_t place,
                                         const struct packet *first)
 {
-	metering_count_datagram_flow(a, e, 1);
 	struct meter *meter =
 		a->meters != nullptr && !addr_ref_equal(e->vip, e->dip) ? metering_join(a, e, place) : nullptr;
 	if (meter == nullptr)

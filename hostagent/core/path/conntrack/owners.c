@@ -82,6 +82,26 @@ struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry 
 	return t;
 }
 
+bool chain_find_moved(const struct agent *a, const struct endpoint_owners *owners, const struct flow_tuple *tuple,
+                      uint64_t *ret_hash)
+{
+	if (owners->stays_at_holder && owners_is_present(owners, tuple->dip))
+		return false;
+	const struct chain_flow f = chain_flow_of(a, tuple);
+	const struct flow_hash_key *key = &a->config->hash;
+	*ret_hash = owners->history.is_by_client ? chain_client_hash(&f, key) : chain_flow_hash(&f, key);
+	const struct bucket_pair pair = owners_pair(owners, *ret_hash);
+	return !addr_ref_equal(pair.owner, tuple->dip) && !addr_ref_equal(pair.candidate, tuple->dip);
+}
+
+bool chain_has_moved(const struct agent *a, const struct flow_entry *flow)
+{
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
+	const struct flow_tuple tuple = chain_tuple_of(a, flow);
+	uint64_t hash;
+	return owners != nullptr && chain_find_moved(a, owners, &tuple, &hash);
+}
+
 enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *flow)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);

@@ -88,5 +88,13 @@ enum chain_owner {
 };
 enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *flow);
 
+// Returns true if only the history of these owners leads to the flow, because its DIP is neither the present owner of
+// its bucket nor the candidate. It then sets *ret_hash to the hash that picks the bucket.
+bool chain_find_moved(const struct agent *a, const struct endpoint_owners *owners, const struct flow_tuple *tuple,
+                      uint64_t *ret_hash);
+
+// Returns true if only its endpoint's history leads to this flow.
+bool chain_has_moved(const struct agent *a, const struct flow_entry *flow);
+
 // Returns true if chain_owner_of would return CHAIN_OUT. This check is cheaper.
 bool chain_is_out(const struct agent *a, const struct flow_entry *flow);

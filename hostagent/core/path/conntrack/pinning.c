@@ -66,6 +66,12 @@ COLD_PATH void pinning_on_stand_in(struct agent *a, const struct flow_entry *flo
 	pinning_report(a, flow, PIN_STAND_IN, hash);
 }
 
+void pinning_check_flow(struct agent *a, const struct flow_entry *flow)
+{
+	if (!a->pinning.has_found && way_to(a, flow) == CHAIN_NOT_BACK && !chain_is_out(a, flow))
+		pinning_on_foreign_flows(a);
+}
+
 // A flow that began at a stand-in may have found an earlier owner there, and lose that cover when the generation expires.
 static void look_at(struct agent *a, uint32_t idx)
 {

@@ -28,6 +28,10 @@ static inline void pinning_on_foreign_flows(struct agent *a)
 	a->pinning.is_on = a->pinning.has_found = true;
 }
 
+// Enables the passes if no history leads to this flow, although its DIP gets new connections. A stale pin or a late
+// agent can begin such a flow just when its bucket leaves the history.
+void pinning_check_flow(struct agent *a, const struct flow_entry *flow);
+
 // Makes a pass due if a VIP has started or stopped staying at its holder. When it stops, most of its flows are not
 // where their buckets lead.
 static inline void pinning_follow_config(struct agent *a)

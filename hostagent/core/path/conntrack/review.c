@@ -2,6 +2,7 @@
 
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
 
 // Might the next packet of a flow that is removed pass for that of an allowed connection in the other direction? An echo reply begins none.
@@ -195,6 +196,8 @@ static bool is_older_than_flows(struct agent *a)
 {
 	const uint64_t version = a->config->version;
 	uint64_t *of_flows = flow_table_config_version(&a->flows);
+	if (a->review.first_version == 0 && *of_flows == 0 && a->config->by_vip.n + a->config->n_owners > 0)
+		losses_on_table(a);
 	if (a->review.first_version == 0)
 		a->review.first_version = version;
 	if (version == a->review.first_version && version < *of_flows)

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/conntrack/room.h"
 
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering.h"
 
 // ---- Large and small endpoints ----
@@ -51,6 +52,7 @@ static bool give_way(struct agent *a, uint32_t at, bool takes_idle)
 		}
 		counter_add(flow_entry_is_evictable(e) ? &a->counters.flows_gave_way_loose : &a->counters.flows_gave_way_idle,
 		            1);
+		losses_on_forgotten(a, e);
 		agent_flow_remove(a, e);
 		return true;
 	}

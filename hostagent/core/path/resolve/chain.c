@@ -51,8 +51,6 @@ static struct chain_step walk(const struct agent *a, const struct packet *p, str
 		c.name = chain_name_of(a, d->dip);
 		c.is_present = owners_is_present(owners, d->dip);
 		c.can_adopt = chain_is_served(a, f, d->dip);
-		c.is_vacant =
-			f->kind == CHAIN_UDP && !c.is_present && !moves_any(a) && metering_has_no_datagrams(a, f->vip, d->dip);
 		c.has_ended_flow = addr_ref_equal(f->ended_at, d->dip);
 		struct chain_step step = chain_decide(&bucket, &c);
 		if (step.action == CHAIN_FORWARD)

@@ -128,14 +128,9 @@ struct vm_link {
 	bool is_veth;
 };
 
-// ---- cache/services.h ----
+// ---- conntrack/losses.h ----
 
-enum { VACANCIES = 256 };
-
-struct vacancy {
-	uint32_t tag;
-	uint32_t until_s;
-};
+enum { LOSS_SLOTS = 256 };
 
 // ---- conntrack/room.h ----
 

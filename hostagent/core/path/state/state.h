@@ -109,7 +109,7 @@ struct agent {
 	const struct record_table *records; // of the cache, borrowed
 	struct record_sync news;
 	struct agent_punts *punts; // borrowed; NULL: the uplink is not shared (cache/agent_punts.h)
-	struct vacancy vacancies[VACANCIES];
+	struct flow_losses losses[LOSS_SLOTS];
 	struct vm_link links[AGENT_PORTS_MAX];
 	uint64_t n_cached[AGENT_PORTS_MAX][2]; // packets that it has carried, by port and direction
 	uint64_t n_scalar; // frames that took the scalar path

@@ -5,10 +5,11 @@
 
 #include "common/base/memory.h"
 #include "manager/clients/api/facts/dip_health.h"
+#include "manager/core/state/merged_owners.h"
 #include "manager/core/state/vip_health.h"
 #include "manager/clients/documents/json_values.h"
 
-// An endpoint goes on remembering its oldest generation until drain_s after the next one began. 0: it has only one.
+// An endpoint remembers its oldest generation at most until drain_s after the next one began. 0: it has only one.
 static uint64_t find_oldest_goes_ms(const struct vip_config *vip, const struct endpoint_history *h)
 {
 	return h->n_generations < 2 ? 0 : h->generations[1].since_ms + vip->drain_s * 1000ull;
@@ -26,12 +27,39 @@ static json_t *make_generation(const struct generation *g)
 	return generation;
 }
 
-static json_t *make_merged(const struct vip_config *vip, const struct endpoint_history *h)
+static bool is_searched(const struct merged_owner *m)
+{
+	return !merged_owner_is_placed(m);
+}
+
+static bool has_moved_flows(const struct merged_owner *m)
+{
+	return m->buckets.n > 0;
+}
+
+static uint32_t count_owners(const struct endpoint_history *h, bool (*is_wanted)(const struct merged_owner *m))
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < h->n_merged; i++)
+		n += is_wanted(&h->merged[i]);
+	return n;
+}
+
+static json_t *make_owners(const struct vip_config *vip, const struct endpoint_history *h,
+                           bool (*is_wanted)(const struct merged_owner *m))
 {
 	json_t *list = json_array();
-	for (const struct merged_owner *m = h->merged; m < h->merged + h->n_merged; m++)
-		json_array_append_new(list, json_pack("{s:o, s:o}", "dip", json_from_addr(&m->dip), "goes",
-		                                      json_from_time(((uint64_t)m->until_s + vip->drain_s) * 1000)));
+	for (const struct merged_owner *m = h->merged; m < h->merged + h->n_merged; m++) {
+		if (!is_wanted(m))
+			continue;
+		const uint64_t goes_ms = m->until_s != MERGED_NO_END ? merged_owner_expire_ms(m, vip) : 0;
+		json_t *owner = json_pack("{s:o, s:o}", "dip", json_from_addr(&m->dip), "goes", json_from_time(goes_ms));
+		if (merged_owner_is_placed(m)) {
+			json_object_set_new(owner, "buckets", json_integer(m->buckets.n));
+			json_object_set_new(owner, "of_buckets", json_integer(m->buckets.n_buckets));
+		}
+		json_array_append_new(list, owner);
+	}
 	return list;
 }
 
@@ -43,8 +71,10 @@ static json_t *make_endpoint(const struct vip_config *vip, const struct endpoint
 	json_t *endpoint =
 		json_pack("{s:s, s:s, s:i, s:o, s:o}", "name", e->name, "protocol", protocol_name(e->protocol), "port",
 	              (int)e->port, "oldest_goes", json_from_time(find_oldest_goes_ms(vip, h)), "generations", generations);
-	if (h->n_merged > 0)
-		json_object_set_new(endpoint, "merged", make_merged(vip, h));
+	if (count_owners(h, is_searched) > 0)
+		json_object_set_new(endpoint, "merged", make_owners(vip, h, is_searched));
+	if (count_owners(h, has_moved_flows) > 0)
+		json_object_set_new(endpoint, "moved", make_owners(vip, h, has_moved_flows));
 	return endpoint;
 }
 
@@ -246,10 +276,11 @@ static uint32_t count_by_client(const struct endpoint_history *h)
 static json_t *sum_generations(const struct vip_config *vip, const struct endpoint_history *h)
 {
 	const struct generation *present = endpoint_history_present(h);
-	return json_pack("{s:i, s:i, s:o, s:i, s:i, s:i, s:o}", "count", (int)h->n_generations, "by_client",
+	return json_pack("{s:i, s:i, s:o, s:i, s:i, s:i, s:i, s:o}", "count", (int)h->n_generations, "by_client",
 	                 (int)count_by_client(h), "since", json_from_time(present->since_ms), "dips",
-	                 (int)present->n_members, "earlier", (int)count_earlier(h), "merged", (int)h->n_merged,
-	                 "oldest_goes", json_from_time(find_oldest_goes_ms(vip, h)));
+	                 (int)present->n_members, "earlier", (int)count_earlier(h), "merged",
+	                 (int)count_owners(h, is_searched), "moved", (int)count_owners(h, has_moved_flows), "oldest_goes",
+	                 json_from_time(find_oldest_goes_ms(vip, h)));
 }
 
 // "http 8080 /health": the type, its port when it is not the DIP's own, and the path, service or name.

@@ -163,7 +163,7 @@ static const struct shape shapes[] = {
 	  "An endpoint's backends by their state." },
 	{ "VipGenerations",
 	  "{count: integer, by_client: integer, since: time|null, dips: integer, earlier: integer, merged: integer, "
-	  "oldest_goes: time|null}",
+	  "moved: integer, oldest_goes: time|null}",
 	  "The sets of backends that an endpoint remembers for its open connections." },
 	{ "VipMember", "{dip: address, host: string|null, vm: string|null}", "A DIP, and where it is attached." },
 	{ "VipEndpointDip",

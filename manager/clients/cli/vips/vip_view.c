@@ -251,6 +251,10 @@ static void print_generations(const json_t *endpoints)
 		if (get_unsigned(row, "merged") > 0)
 			printf("%s: older generations are merged; agents search %u backends for their connections\n",
 			       json_get_text(row, "endpoint"), get_unsigned(row, "merged"));
+		const uint32_t n_moved = get_unsigned(row, "moved");
+		if (n_moved > 0)
+			printf("%s: %u %s connections from before a change\n", json_get_text(row, "endpoint"), n_moved,
+			       n_moved == 1 ? "backend keeps" : "backends keep");
 	}
 }
 
