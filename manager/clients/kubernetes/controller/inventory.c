@@ -88,6 +88,7 @@ static bool choose_query(const struct inventory *v, struct query *q)
 static void publish(struct inventory *v)
 {
 	struct kube_context *x = v->context;
+	kube_sync_on_schema(x->sync, v->schema);
 	if (reads_pools(v))
 		kube_sync_on_pools(x->sync, &v->pools);
 	v->pools_version = v->version;
@@ -144,6 +145,7 @@ static int plan_round(struct inventory *v, struct error *err)
 		                 x->config.mapping.tenant);
 	v->network_id = network_id(x->config.mapping.tenant, x->config.mapping.network);
 	v->version = v->query.version;
+	v->schema = v->query.schema;
 	v->reads_dips = v->is_whole ||
 	                (v->dips_version != v->version && (x->must_refresh_dips || kube_sync_n_unknown_nodes(x->sync) > 0));
 	x->must_refresh_dips = false;

@@ -22,6 +22,7 @@ enum inventory_stage {
 struct inventory {
 	struct kube_context *context;
 	struct paged_query query;
+	uint32_t schema; // of the site
 	enum inventory_stage stage;
 	bool is_whole; // the present round
 	bool reads_dips;

@@ -87,10 +87,10 @@ bool kube_options_admit_egress(const struct kube_draft *d, struct kube_member *m
 
 // ---- the whole address ----
 
-// A connection whose bucket has moved lives for drain_s. A long history costs new TCP connections nothing, but each new UDP flow searches it.
+// Until an upgrade is finalized, drain_s also ends the connections of backends that stay. So it must not fall before that.
 static uint32_t default_drain_s(const struct kube_draft *d)
 {
-	for (uint32_t i = 0; i < d->n_claims; i++)
+	for (uint32_t i = 0; d->group->awaits_finalize && i < d->n_claims; i++)
 		if (d->claims[i].port->protocol == IP_PROTO_TCP)
 			return LIMIT_DRAIN_S;
 	return DRAIN_DEFAULT_S;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/sorted.h"
+#include "common/model/schema.h"
 #include "manager/clients/kubernetes/core/sync/plan.h"
 
 #define GROUPS_PER_STEP 512
@@ -122,6 +123,11 @@ static bool lacks_vip(const struct sync_group *g)
 			if (g->slots[f].vip == nullptr && kube_service_has_family(sync_member(l)->service, f))
 				return true;
 	return false;
+}
+
+void kube_sync_on_schema(struct kube_sync *s, uint32_t schema)
+{
+	s->awaits_finalize = schema < SCHEMA_OWNER_REPORTS;
 }
 
 void kube_sync_on_mux(struct kube_sync *s, const char *name)

@@ -65,6 +65,9 @@ void kube_sync_on_vip(struct kube_sync *s, struct vip_config *vip, uint64_t vers
 // whenever they may have changed.
 void kube_sync_on_dips(struct kube_sync *s, const struct kube_dip *dips, uint32_t n);
 
+// Notes the schema of the site. Call it before the managers' list ends.
+void kube_sync_on_schema(struct kube_sync *s, uint32_t schema);
+
 // Notes that a mux of this name exists, in the DIPs on its host. It costs O(DIPs).
 void kube_sync_on_mux(struct kube_sync *s, const char *name);
 
