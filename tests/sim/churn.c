@@ -89,6 +89,29 @@ static void change_dips(struct sim *s, uint32_t n)
 	put_touched(s, touched);
 }
 
+static void add_dips(struct sim *s, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		const uint32_t dip = pick_dip(s, false);
+		if (dip == NONE)
+			continue;
+		s->vms[dip].is_in = true;
+		put_off(s, LATER_VIP, s->vms[dip].vip, within_second(s));
+	}
+}
+
+static void fail_dips(struct sim *s, const struct churn_item *item)
+{
+	for (uint32_t i = 0; i < amount_of(item, s->options.n_dips); i++) {
+		const uint32_t dip = pick_dip(s, true);
+		if (dip == NONE)
+			continue;
+		const uint64_t at_us = within_second(s);
+		put_off(s, LATER_DIP_FAILS, dip, at_us);
+		put_off(s, LATER_DIP_RETURNS, dip, at_us + us_of(item->period_s / 2));
+	}
+}
+
 static void change_drains(struct sim *s, uint32_t n)
 {
 	static bool touched[20000];
@@ -318,6 +341,8 @@ static void act(struct sim *s, const struct churn_item *item)
 	case CHURN_MUX_KILL: kill_muxes(s, item); break;
 	case CHURN_MUX_HANG: hang_mux(s, item->amount); break;
 	case CHURN_DIPS: change_dips(s, amount_of(item, s->options.n_dips)); break;
+	case CHURN_ADD: add_dips(s, amount_of(item, s->options.n_dips)); break;
+	case CHURN_FAIL: fail_dips(s, item); break;
 	case CHURN_DRAIN: change_drains(s, amount_of(item, s->options.n_dips)); break;
 	case CHURN_FLAP: flap(s, amount_of(item, s->options.n_dips)); break;
 	case CHURN_WEIGHTS: change_weights(s, amount_of(item, s->options.n_dips)); break;
@@ -388,6 +413,8 @@ void churn_on_later(struct sim *s, uint32_t later)
 		s->vms[l.idx].is_flapping = false;
 		managers_put_vip(s, s->vms[l.idx].vip);
 		break;
+	case LATER_DIP_FAILS: managers_mark_failure(s, l.idx, true); break;
+	case LATER_DIP_RETURNS: managers_mark_failure(s, l.idx, false); break;
 	case LATER_HOST_OUT: take_host_out(s, l.idx); break;
 	case LATER_VM_BACK: attach(s, l.idx); break;
 	case LATER_HOST_SILENT: managers_put_host_gone(s, l.idx, HOST_SILENT); break;

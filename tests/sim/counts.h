@@ -76,6 +76,7 @@ struct sim_stats {
 	uint64_t pins_refused;
 	uint64_t drops_skew; // packets that agents dropped because their views of the owners differed
 	uint64_t generations; // VIP changes that were applied
+	uint64_t owner_reports; // that were proposed
 	uint64_t commands_refused;
 	uint64_t mux_kills;
 	uint64_t outbound; // connections of VMs that were opened

@@ -7,6 +7,7 @@
 #include "common/bpf/loader/shared_uplink.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/cache/agent_cache.h"
+#include "hostagent/core/path/explain/moved_scan.h"
 #include "hostagent/core/path/network/port.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
@@ -20,6 +21,7 @@
 
 #define FLOW_OWNER 7
 #define METERS 512
+#define SCAN_SLICES 16
 #define TURN_US 50 // of the agent's loop: pins that come up meanwhile leave together
 
 struct host_core {
@@ -28,6 +30,7 @@ struct host_core {
 	void *block; // of the flow table
 	uint32_t capacity;
 	bool is_flush_due;
+	struct moved_scan scan;
 	struct meters *meters; // NULL: in a run that does not balance by load
 	struct fastpath *fastpath; // NULL: in a run without connections between VMs
 };
@@ -47,6 +50,8 @@ static void init_agent(struct sim *s, struct sim_host *h)
 	neighbor_table_on_arp(&core->agent.neighbors, &arp, sim_now(s));
 	memset(core->agent.port_is_open, true, sizeof core->agent.port_is_open);
 	core->agent.config = core->config;
+	moved_scan_fini(&core->scan);
+	moved_scan_on_change(&core->scan, sim_now(s));
 	if (s->options.balances_load) {
 		memory_free(core->meters);
 		core->meters = core->agent.meters = meters_create(METERS, &core->agent.volumes);
@@ -149,6 +154,7 @@ void host_free(struct sim *s, uint32_t host)
 	if (h->core == NULL)
 		return;
 	agent_side_destroy(s, host);
+	moved_scan_fini(&h->core->scan);
 	flow_cache_destroy(h->core->agent.cache);
 	agent_config_destroy(h->core->config);
 	fastpath_destroy(h->core->fastpath);
@@ -248,6 +254,7 @@ void host_use_store(struct sim *s, uint32_t host)
 		agent_snat_order(&h->core->agent, &gone);
 	agent_config_destroy(h->core->config);
 	h->core->config = config;
+	moved_scan_on_change(&h->core->scan, sim_now(s));
 	if (sim_agents_have_filters(s))
 		steer(s, host);
 }
@@ -588,6 +595,21 @@ static void poll_filters(struct sim *s, struct agent *a, struct filters *f)
 	end_iteration(a);
 }
 
+// A slice in each tick would take too long, so a scan reads a few of them, and yet lets packets come between.
+static void scan_moved_flows(struct sim *s, uint32_t host)
+{
+	struct sim_host *h = &s->hosts[host];
+	struct moved_scan *scan = &h->core->scan;
+	for (uint32_t i = 0; i < SCAN_SLICES && moved_scan_poll(scan, &h->store, h->name, s->handles, sim_now(s)); i++) {
+		moved_scan_slice(&h->core->agent, scan);
+		if (scan->shard == 0)
+			continue;
+		struct owner_reports reports = moved_scan_finish(scan, &h->store, sim_now(s));
+		managers_on_owner_reports(s, host, &reports);
+		owner_report_list_fini(&reports.list);
+	}
+}
+
 void host_on_tick(struct sim *s, uint32_t host)
 {
 	struct filters *f = machine_filters(s, host, NATIVE_AGENT);
@@ -600,6 +622,7 @@ void host_on_tick(struct sim *s, uint32_t host)
 	while (agent_review_flows(host_agent(s, host)))
 		;
 	agent_set_now(host_agent(s, host), sim_now(s));
+	scan_moved_flows(s, host);
 	renew_pins(s, host);
 	agent_expire_flows(host_agent(s, host), sim_now(s), 100000);
 	agent_side_tick(s, host);

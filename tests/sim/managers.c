@@ -15,6 +15,7 @@
 #include "tests/sim/snat.h"
 
 #define UPDATE_US 2000 // of the way to a node, at least
+#define LEADER_TICK_US 500000
 #define LEADER_FOUND_US 200000 // how long subscribers take to find a new leader, at most
 
 // Small, so that a DIP asks, gives back and runs out within minutes.
@@ -60,7 +61,6 @@ static bool cuts_connections(const struct state_command *command)
 
 static void on_applied(struct sim *s, const struct apply_result *result, bool cuts)
 {
-	s->stats.generations += result->is_changed;
 	if (s->leader == NULL)
 		return;
 	truth_on_applied(s, cuts);
@@ -78,6 +78,7 @@ static bool apply(struct sim *s, struct state_command *command)
 	int code = cluster_state_apply(&s->state, command, &result, &err);
 	CHECK(code != ERR_NO_MEMORY);
 	if (code == 0) {
+		s->stats.generations += result.is_changed && command->owner_reports.n == 0;
 		on_applied(s, &result, cuts);
 		apply_result_fini(&result);
 	} else {
@@ -249,6 +250,15 @@ void managers_delete_host_gone(struct sim *s, uint32_t host)
 	apply(s, &command);
 }
 
+// The mark is that of a closed port, which takes the DIP out of both endpoints.
+void managers_mark_failure(struct sim *s, uint32_t dip, bool has_failed)
+{
+	struct state_command command = { 0 };
+	const struct ip_addr addr = sim_addr(s, dip_address(s, dip));
+	append(&command, (struct change){ .key = object_key_of_addr(OBJECT_UNHEALTHY, &addr), .is_delete = !has_failed });
+	apply(s, &command);
+}
+
 void managers_revoke(struct sim *s, const struct snat_op *revoke)
 {
 	struct state_command command = { 0 };
@@ -359,10 +369,41 @@ void managers_start(struct sim *s)
 		rivals_update_table(s, i);
 }
 
+void managers_on_owner_reports(struct sim *s, uint32_t host, struct owner_reports *reports)
+{
+	if (!managers_lead(s) || !s->hosts[host].subscriber.is_connected || sim_is_sabotaged(s, "no-owner-reports"))
+		return;
+	for (uint32_t i = 0; sim_is_sabotaged(s, "empty-owner-reports") && i < reports->list.n; i++)
+		reports->list.items[i].buckets.n = 0;
+	owner_intake_take(&s->intake, &s->state.store, s->hosts[host].name, reports, sim_now(s), sim_now_ms(s));
+}
+
+static uint64_t find_version_of_muxes(const struct sim *s)
+{
+	uint64_t version = s->state.store.version;
+	for (uint32_t i = 0; i < s->options.n_muxes; i++) {
+		const struct subscriber *sub = &s->muxes[i].subscriber;
+		const uint64_t acked = sub->is_connected ? sub->distribution.acked_version : 0;
+		version = acked < version ? acked : version;
+	}
+	return version;
+}
+
+// As manager/io/services/history_watch.c.
 void managers_tick(struct sim *s)
 {
 	struct state_command command = { 0 };
-	if (managers_lead(s) && cluster_state_next_expire_ms(&s->state) <= sim_now_ms(s))
+	if (!managers_lead(s)) {
+		owner_intake_fini(&s->intake);
+		return;
+	}
+	if (s->now_us >= s->intake_due_us) {
+		s->intake_due_us = s->now_us + LEADER_TICK_US;
+		owner_intake_note_muxes(&s->intake, find_version_of_muxes(s), sim_now(s));
+		command.owner_reports = owner_intake_drain(&s->intake);
+		s->stats.owner_reports += command.owner_reports.n;
+	}
+	if (command.owner_reports.n > 0 || cluster_state_next_expire_ms(&s->state) <= sim_now_ms(s))
 		apply(s, &command);
 }
 
@@ -409,7 +450,7 @@ static void shorten(struct vip_history *h, uint32_t n_generations)
 {
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		struct endpoint_history *e = &h->endpoints[i];
-		e->n_merged = 0;
+		endpoint_history_free_merged(e);
 		while (e->n_generations > n_generations) {
 			memory_free(e->generations[0].members);
 			memmove(e->generations, e->generations + 1, --e->n_generations * sizeof *e->generations);

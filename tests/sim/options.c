@@ -23,6 +23,8 @@ static const char *const action_names[CHURN_ACTIONS] = {
 	[CHURN_MUX_KILL] = "mux-kill",
 	[CHURN_MUX_HANG] = "mux-hang",
 	[CHURN_DIPS] = "dips",
+	[CHURN_ADD] = "add",
+	[CHURN_FAIL] = "fail",
 	[CHURN_DRAIN] = "drain",
 	[CHURN_FLAP] = "flap",
 	[CHURN_WEIGHTS] = "weights",
@@ -60,6 +62,7 @@ static const struct {
 	{ "drain", "drain=10%@8+3,mux-kill=1@11+5" },
 	{ "flap", "flap=5%@2+3,mux-kill=1@7+4" },
 	{ "weights", "weights=10%@10+3,mux-kill=1@11+5" },
+	{ "lasting", "add=2%@17+4,fail=10%@14+7,mux-kill=1@11+5,agent-restart=10%@13+6,leader=2@29+9" },
 	{ "orchestrator", "scale=25%@0.02+1,roll=1@0.1+1,mux-kill=1@7+4,agent-restart=10%@9+5" },
 	{ "hosts", "host-kill=1@13+6,mux-kill=1@11+5" },
 	{ "deaths", "host-die=1@10+5,detach=2@10+10" },
@@ -222,6 +225,8 @@ static const char help[] =
 	"  mux-kill=N           muxes die, and return empty after half a period\n"
 	"  mux-hang=S           a mux pauses, and continues with its old state\n"
 	"  dips=N%              half as many DIPs leave their VIPs, and others join\n"
+	"  add=N%               DIPs join their VIPs, and none leaves\n"
+	"  fail=N%              the leader takes DIPs out for half a period, and their VMs keep running\n"
 	"  drain=N%             DIPs are drained or undrained\n"
 	"  flap=N%              the same DIPs leave and return within a second\n"
 	"  weights=N%           DIPs get another weight\n"
@@ -253,6 +258,8 @@ static const char help[] =
 	"  short-history        nodes know only two generations\n"
 	"  no-merging           the cluster stays at schema 5, where the 65th generation evicts the first\n"
 	"  ordered-requests     the cluster stays at schema 6, which takes a lower request number for a repetition\n"
+	"  no-owner-reports     the leader ignores the agents' reports of moved flows, so agents must search\n"
+	"  empty-owner-reports  those reports name no buckets\n"
 	"  other-seed           agents and muxes hash differently\n"
 	"  no-flags             muxes know one generation and use no pins, so every moved packet detours\n"
 	"  wrong-pins           pins name another DIP of the VIP, with the same result\n"

@@ -29,6 +29,8 @@ enum churn_action {
 	CHURN_MUX_KILL, // `amount` muxes; they come back, empty, after half a period
 	CHURN_MUX_HANG, // one mux stands still for `amount` seconds
 	CHURN_DIPS, // so many DIPs change: half of them leave their VIPs, others that are out come in
+	CHURN_ADD, // so many DIPs that are out come in, and none leaves
+	CHURN_FAIL, // the leader takes so many DIPs out for half a period. They stay listed, and their VMs run on
 	CHURN_DRAIN, // so many DIPs change between drained and not
 	CHURN_FLAP, // so many DIPs leave, and come back within a second; the same ones each time
 	CHURN_WEIGHTS, // so many DIPs get another weight

@@ -61,6 +61,7 @@ uint64_t report_violations(const struct sim *s)
 	X(migrations, "VMs that moved to another host while they ran")                            \
 	X(move_flows_refused, "flows for which the new host had no room")                         \
 	X(moves_unanswered, "claims that the other host did not answer in time")                  \
+	X(owner_reports, "reports of moved flows in the log")                                     \
 	X(generations, "changes of the configuration")                                            \
 	X(commands_refused, "of them: refused by the managers")                                   \
 	X(outbound, "connections of VMs to servers outside that were opened")                     \

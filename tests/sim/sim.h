@@ -25,6 +25,7 @@
 #include "common/packet/signed/pin.h"
 #include "manager/core/state/cluster_state.h"
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/state/owner_intake.h"
 #include "manager/core/state/locator_plan.h"
 #include "tests/sim/counts.h"
 #include "tests/sim/ip.h"
@@ -272,7 +273,16 @@ struct flood { // the last one
 };
 
 // What a churn action does in a second part.
-enum later_kind { LATER_DIPS_BACK, LATER_HOST_OUT, LATER_VIP, LATER_VM_BACK, LATER_HOST_SILENT, LATER_HOST_DEAD };
+enum later_kind {
+	LATER_DIPS_BACK,
+	LATER_DIP_FAILS,
+	LATER_DIP_RETURNS,
+	LATER_HOST_OUT,
+	LATER_VIP,
+	LATER_VM_BACK,
+	LATER_HOST_SILENT,
+	LATER_HOST_DEAD
+};
 
 struct later {
 	enum later_kind kind;
@@ -300,6 +310,8 @@ struct sim {
 	struct pin_frame *pin_frames;
 
 	struct cluster_state state;
+	struct owner_intake intake;
+	uint64_t intake_due_us;
 	uint64_t leaderless_until_us;
 	uint64_t keys_version; // of the state, with which the cluster's keys last changed
 	struct locator_plan locator_plan;
@@ -534,6 +546,8 @@ void managers_on_update(struct sim *s, uint32_t node);
 void managers_subscribe(struct sim *s, uint32_t node);
 void managers_unsubscribe(struct sim *s, uint32_t node);
 void managers_put_vip(struct sim *s, uint32_t vip); // as the VMs' is_in, is_drained and weight say
+void managers_mark_failure(struct sim *s, uint32_t dip, bool has_failed);
+void managers_on_owner_reports(struct sim *s, uint32_t host, struct owner_reports *reports);
 void managers_put_drains(struct sim *s, uint32_t vip);
 void managers_detach(struct sim *s, uint32_t dip);
 bool managers_attach(struct sim *s, uint32_t dip); // to its host, where it was detached; false: it is refused

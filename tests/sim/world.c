@@ -25,7 +25,8 @@ bool sim_is_sabotaged(const struct sim *s, const char *what)
 static void make_vms(struct sim *s)
 {
 	const struct sim_options *o = &s->options;
-	uint32_t out_percent = plan_has(o, CHURN_DIPS) || plan_has(o, CHURN_ROLL) ? o->out_percent : 0;
+	uint32_t out_percent =
+		plan_has(o, CHURN_DIPS) || plan_has(o, CHURN_ROLL) || plan_has(o, CHURN_ADD) ? o->out_percent : 0;
 	for (uint32_t i = 0; i < o->n_dips; i++)
 		s->vms[i] = (struct sim_vm){ .host = i % o->n_hosts,
 			                         .routed = i % o->n_hosts,
@@ -127,6 +128,7 @@ void sim_destroy(struct sim *s)
 	machines_destroy(s);
 	rivals_destroy(s);
 	cluster_state_fini(&s->state);
+	owner_intake_fini(&s->intake);
 	event_queue_fini(&s->queue);
 	for (uint32_t i = 0; i < s->packets.n_chunks; i++)
 		memory_free(s->packets.chunks[i]);

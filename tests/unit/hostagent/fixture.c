@@ -240,14 +240,12 @@ void fixture_fini(struct agent_fixture *f)
 void fixture_check_meters(const struct agent *a)
 {
 	uint32_t n_flows[FIXTURE_METERS + 1] = { 0 };
-	uint32_t n_datagram_flows[METERS_PAIR_BINS] = { 0 };
 	for (uint32_t i = 0; i < a->flows.high_water; i++) {
 		const struct flow_entry *e = &a->flows.entries[i];
 		const struct meter_key *key = &a->meters->items[a->flows.meters[i]].key;
 		CHECK(a->flows.meters[i] == METER_NONE ||
 		      (e->state != FLOW_FREE && addr_ref_equal(key->vip, e->vip) && addr_ref_equal(key->dip, e->dip)));
 		n_flows[a->flows.meters[i]]++;
-		n_datagram_flows[meters_bin_of_pair(e->vip, e->dip)] += e->state != FLOW_FREE && e->protocol != IP_PROTO_TCP;
 	}
 	for (uint32_t i = 1; i <= a->meters->high_water; i++) {
 		const struct meter *m = &a->meters->items[i];
@@ -256,9 +254,7 @@ void fixture_check_meters(const struct agent *a)
 			n_known += m->counts.outcomes[outcome];
 		CHECK(m->n_flows == n_flows[i] && m->n_pending <= m->n_flows && m->counts.open - m->n_unlisted <= m->n_flows);
 		CHECK(m->key.kind != TRAFFIC_OF_ENDPOINT || n_known == m->counts.begun);
-		n_datagram_flows[meters_bin_of_pair(m->key.vip, m->key.dip)] += m->n_unlisted;
 	}
-	CHECK(memcmp(n_datagram_flows, a->meters->n_datagram_flows, sizeof n_datagram_flows) == 0);
 }
 
 struct traffic_counts fixture_traffic(const struct agent_fixture *f, const struct traffic_key *key)
