@@ -15,7 +15,9 @@ def of_survival(figures: Figures) -> str:
             f"every {fast_s} s.\n"
             f"Our imitations break {maglev} for Maglev, {glb} for GLB and {beamer} for Beamer, depending on the routers' hash.\n"
             f"Such fast changes are their weak spot: Beamer breaks only {survival.range_text(figures, 'beamer', slow_s)} "
-            f"if the backends change every {slow_s} s.")
+            f"if the backends change every {slow_s} s.\n"
+            f"Of {survival.CONNECTIONS:,} long connections, which last 3 to 12 times `drain_s` while backends are added, fail and return, "
+            f"Ananta breaks **{survival.most_of_lasting(figures)}**.")
 
 
 def of_agent(figures: Figures) -> str:

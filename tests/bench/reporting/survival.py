@@ -12,6 +12,8 @@ CONNECTIONS = 1_000_000
 SITE = f"--muxes 8 --hosts 100 --dips 400 --connections {CONNECTIONS} --udp 0"
 PERIODS_S = (10, 2)  # between two changes of the backends
 DESIGNS = {OURS: "Ananta", "beamer": "Beamer", "glb": "GLB", "maglev": "Maglev"}
+LASTING = "ananta lasting"
+LASTING_OPTIONS = "--lifetime 30:120 --drain 10 --churn lasting"  # 3 to 12 times drain_s, while backends are added, fail and return
 HASHES = ("modulo", "threshold", "resilient")
 
 
@@ -19,16 +21,25 @@ def key(design: str, period_s: int) -> str:
     return f"{design} every {period_s} s"
 
 
-def count_broken(programs: pathlib.Path, design: str, period_s: int, router_hash: str, seed: int) -> int:
-    options = f"--seed {seed} {SITE} --churn mux-kill=1@10+5,dips=10%@{period_s}+5 --mode {design} --router-hash {router_hash}"
+def count_broken(programs: pathlib.Path, scenario: str, router_hash: str, seed: int) -> int:
+    options = f"--seed {seed} {SITE} {scenario} --router-hash {router_hash}"
     say(f"  ananta-sim {options}")
     return json.loads(output_of(programs / "ananta-sim", "--json", *options.split(), timeout_s=None, good_codes=(0, 1)))["broken"]
 
 
+def scenarios() -> dict[str, str]:
+    return {LASTING: LASTING_OPTIONS, **{key(design, period_s): f"--churn mux-kill=1@10+5,dips=10%@{period_s}+5 --mode {design}"
+                                         for design, period_s in itertools.product(DESIGNS, PERIODS_S)}}
+
+
 def measure(programs: pathlib.Path, rounds: int) -> Figures:
     """Each round has its own seed."""
-    return {key(*case): {name: Figure.of([count_broken(programs, *case, name, seed + 1) for seed in range(rounds)]) for name in HASHES}
-            for case in itertools.product(DESIGNS, PERIODS_S)}
+    return {case: {name: Figure.of([count_broken(programs, scenario, name, seed + 1) for seed in range(rounds)]) for name in HASHES}
+            for case, scenario in scenarios().items()}
+
+
+def most_of_lasting(figures: Figures) -> str:
+    return f"{max(figures[LASTING][name].median for name in HASHES):,.0f}"
 
 
 def extremes(figures: Figures, design: str, period_s: int) -> tuple[float, float]:
@@ -44,7 +55,8 @@ def range_text(figures: Figures, design: str, period_s: int) -> str:
 def table(figures: Figures) -> Table:
     return [["broken connections", "backends change every", *(f"`{name}`" for name in HASHES)],
             *([label, f"{period_s} s", *(f"{figures[key(design, period_s)][name].median:,.0f}" for name in HASHES)]
-              for period_s in PERIODS_S for design, label in DESIGNS.items())]
+              for period_s in PERIODS_S for design, label in DESIGNS.items()),
+            ["Ananta, with long connections", "7 s", *(f"{figures[LASTING][name].median:,.0f}" for name in HASHES)]]
 
 
 PART = Part("survival", "broken connections in the simulator, beside three other designs", measure, {"survival": table}, rounds=1, targets=("ananta-sim",))
