@@ -211,6 +211,9 @@ static __always_inline void follow_machine_segment(struct shared_record *r, __u3
 		r->hold = HOLD_LOOSE;
 		return;
 	}
+	// With SYN cookies, the machine may have accepted the acknowledgement of an earlier SYN-ACK.
+	if (r->phase == RECORD_SYN_SENT && (flags & TCP_SYN) == 0 && end - r->awaited_ack > EARLY_BYTES_MAX)
+		r->phase = RECORD_OPEN;
 	const bool skips_handshake = r->hold == HOLD_LOOSE && r->phase == RECORD_OPEN && (flags & TCP_SYN) == 0;
 	if (r->was_reset || skips_handshake) { // only the worker knows what that means for the flow
 		r->was_reset = false;

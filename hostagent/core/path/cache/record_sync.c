@@ -8,6 +8,7 @@
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/review.h"
+#include "hostagent/core/path/conntrack/syn_acks.h"
 #include "hostagent/core/path/packet/keys.h"
 
 #define AGE_MAX_US 1000000u // an older event counts as this old, or its handshake would time out before its answer
@@ -120,6 +121,8 @@ static struct first_packet attempt_of(const struct dirty_record *n)
 
 static void apply_event(struct agent *a, const struct dirty_record *n, struct flow_entry *flow, enum record_event event)
 {
+	if (event == EVENT_ANSWERED)
+		syn_acks_on_sent(a, flow, n->record->awaited_ack - 1);
 	agent_flow_touch(a, flow, direction_of(event), flags_of(n, event));
 	if (event == EVENT_CLIENT_FIN || event == EVENT_CLIENT_RST)
 		metering_note_client_end(a, flow, n->record->client_seq);

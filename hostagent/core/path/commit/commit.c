@@ -2,6 +2,7 @@
 
 #include "hostagent/core/path/commit/follow.h"
 #include "hostagent/core/path/commit/open.h"
+#include "hostagent/core/path/conntrack/chain_limit.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
 #include "hostagent/core/path/conntrack/passing.h"
@@ -35,7 +36,7 @@ COLD_PATH static void log_refusal(struct agent *a, const struct packet *p, const
 APART static void commit_notes(struct agent *a, const struct packet *p, const struct decision *d)
 {
 	if ((d->notes & NOTE_CHAIN_TOKEN) != 0)
-		(void)token_shares_take(&a->chain_limit, d->share, a->now);
+		chain_limit_charge(a, d->share);
 	if ((d->notes & NOTES_OF_COMMIT) == NOTE_CHAIN_TOKEN)
 		return;
 	if ((d->notes & NOTE_OWN_MAC) != 0)

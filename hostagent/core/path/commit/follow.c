@@ -3,6 +3,7 @@
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/pinning.h"
+#include "hostagent/core/path/conntrack/syn_acks.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/fastpath/messages.h"
 
@@ -70,6 +71,8 @@ static void move_on(struct agent *a, const struct packet *p, struct decision *d,
 	// The client's next connection has kept the flow (conntrack/opening.h), and only now is that certain.
 	if (flow_entry_state(flow) == FLOW_RESET_IN && tcp_is_syn_ack(p->ip.tcp_flags))
 		metering_on_asked(a, flow, (struct first_packet){});
+	if (tcp_is_syn_ack(p->ip.tcp_flags))
+		syn_acks_on_sent(a, flow, be32_to(packet_tcp(p)->seq));
 	agent_flow_move(a, flow, FLOW_REPLY, p->ip.tcp_flags);
 	if ((p->ip.tcp_flags & TCP_SYN) == 0)
 		return;

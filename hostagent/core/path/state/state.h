@@ -25,9 +25,10 @@
 #include "hostagent/core/walls/refusal_log.h"
 #include "hostagent/core/walls/shaper.h"
 
-// Packets of unknown flows of a VIP that are sent on to other owners: some 1 % of what the worker can do, so that a flood of strays costs
-// the network no more than that.
+// Packets of a VIP that are sent on to other owners in vain: some 1 % of what the worker can do, so that a flood of strays costs
+// the network no more than that (conntrack/chain_limit.h).
 #define AGENT_CHAIN_PPS 20000u
+constexpr uint32_t AGENT_REPLACED_SYN_ACKS = 4096;
 // Packets of one VM to the probe address: some ten for each of as many probes a second as one DIP may reasonably have.
 #define AGENT_PROBE_PPS 2000u
 // ICMP errors about packets that were too big, from or for one VM (output/output.c): as many as a mux sends of a VIP.
@@ -117,6 +118,8 @@ struct agent {
 	struct heard_notices notices;
 	struct self_source self_source;
 	struct silent_candidates silent_candidates;
+	struct mono_time chain_flooded_until[TOKEN_SHARES]; // conntrack/chain_limit.h
+	uint32_t replaced_syn_acks[AGENT_REPLACED_SYN_ACKS]; // conntrack/syn_acks.h
 };
 
 // Returns true if this shard serves the VM port. The agent must have a configuration.
