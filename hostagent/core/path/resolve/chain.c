@@ -4,6 +4,7 @@
 
 #include "common/packet/icmp.h"
 #include "common/packet/sctp.h"
+#include "hostagent/core/path/conntrack/chain_limit.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/resolve/affinity.h"
 #include "hostagent/core/path/resolve/balance.h"
@@ -102,11 +103,35 @@ static HOT_PATH void send_on(const struct agent *a, const struct packet *p, stru
 // A VIP has several shares of the limit, so that a flood of one kind of packet leaves the others their way. Commit takes the token.
 enum { SHARE_CHAIN, SHARE_SYN, SHARE_SEARCH };
 
+static HOT_PATH uint64_t share_of(const struct agent *a, struct addr_ref vip, uint32_t share)
+{
+	return hash_mix64(vip.value ^ a->flows.seed) + share;
+}
+
 static HOT_PATH bool is_within_limit(const struct agent *a, struct decision *d, struct addr_ref vip, uint32_t share)
 {
-	d->share = hash_mix64(vip.value ^ a->flows.seed) + share;
+	d->share = share_of(a, vip, share);
 	d->notes |= NOTE_CHAIN_TOKEN;
 	return token_shares_has(&a->chain_limit, d->share, a->now);
+}
+
+// Returns true if a packet may leave that will come back unless an owner knows its flow (conntrack/chain_limit.h).
+static HOT_PATH bool may_ask_owners(const struct agent *a, struct decision *d, struct addr_ref vip)
+{
+	d->share = share_of(a, vip, SHARE_CHAIN);
+	if (chain_limit_is_flooded(a, d->share))
+		return is_within_limit(a, d, vip, SHARE_CHAIN);
+	if (chain_limit_samples(a))
+		d->notes |= NOTE_CHAIN_TOKEN;
+	return true;
+}
+
+// Charges a packet that has come back from the chain, unless it was charged when it left.
+static void charge_return(const struct agent *a, struct decision *d, struct addr_ref vip)
+{
+	d->share = share_of(a, vip, SHARE_CHAIN);
+	if (!chain_limit_is_flooded(a, d->share))
+		d->notes |= NOTE_CHAIN_TOKEN;
 }
 
 static bool to_next_shard(const struct agent *a, struct decision *d)
@@ -133,7 +158,7 @@ void chain_follow(const struct agent *a, const struct packet *p, struct decision
 		to_next_shard(a, d);
 	else if (addr_ref_is_none(step.to))
 		decide_drop(d, DROP_CHAIN_LOOP);
-	else if (is_within_limit(a, d, p->ip.dst, SHARE_CHAIN))
+	else if (may_ask_owners(a, d, p->ip.dst))
 		send_on(a, p, d, &step, nullptr);
 	else
 		decide_drop(d, DROP_CHAIN_LIMITED);
@@ -350,13 +375,16 @@ static bool take_step(const struct agent *a, const struct packet *p, struct deci
 		return take_syn_by_client(a, p, d, f, owners, &asked);
 	struct chain_step step = is_by_client && f->kind == CHAIN_UDP ? affinity_walk(a, p, d, f, owners, &asked)
 	                                                              : walk(a, p, d, f, owners, mark, &asked);
+	const bool asks_owners = f->kind == CHAIN_TCP || f->kind == CHAIN_UDP;
+	if (step.action == CHAIN_ADOPT && asks_owners && (mark & CHAIN_MARK) != 0)
+		charge_return(a, d, f->vip);
 	if (step.action == CHAIN_ADOPT)
 		return true;
 	if (step.action == CHAIN_SEARCH)
 		return take_search_step(a, p, d, f, owners, step.mark, SEARCH_NONE);
 	if (step.action == CHAIN_DROP)
 		decide_drop(d, step.reason);
-	else if (!is_within_limit(a, d, f->vip, SHARE_CHAIN))
+	else if (asks_owners ? !may_ask_owners(a, d, f->vip) : !is_within_limit(a, d, f->vip, SHARE_CHAIN))
 		return adopts_beyond_limit(a, d, f);
 	else
 		send_on(a, p, d, &step, &asked);

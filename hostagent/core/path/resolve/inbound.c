@@ -3,6 +3,7 @@
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/opening.h"
+#include "hostagent/core/path/conntrack/syn_acks.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/resolve/chain.h"
 #include "hostagent/core/path/resolve/moves.h"
@@ -121,7 +122,7 @@ APART static bool known_flow(const struct agent *a, const struct packet *p, stru
 	if (!flow_entry_is_half_open(flow)) {
 		if (may_be_next_connection(a, p, flow) && chain_resolve_ended(a, p, d))
 			return true;
-	} else if (!flow_entry_is_answer(flow, be32_to(packet_tcp(p)->ack))) {
+	} else if (!syn_acks_match(a, flow, be32_to(packet_tcp(p)->ack))) {
 		if (flow_entry_is_passed(flow))
 			return chain_resolve_passed(a, p, d);
 		if (split_handshake(a, p, d))
