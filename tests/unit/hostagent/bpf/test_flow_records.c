@@ -163,6 +163,26 @@ START_TEST(a_connection_goes_on_after_a_forged_reset_although_the_worker_had_no_
 	end();
 }
 
+START_TEST(a_connection_that_completes_an_earlier_syn_cookie_returns_to_the_filters)
+{
+	struct talk t = { 1, 1000, IP_PROTO_TCP, { 100, 7000 }, "SsADdDdDd" };
+	begin_warm();
+	memset(&plain.agent.strays, 0, sizeof plain.agent.strays);
+	memset(&cached.agent.strays, 0, sizeof cached.agent.strays);
+	const uint32_t n_open = count_open(&cached);
+	ck_assert(step(&t) && step(&t));
+	record_sync_catch_up(&cached.agent);
+	run_whole((struct talk){ 1, 1000, IP_PROTO_TCP, { 100, 7000 + (1 << 24) }, "Ss" });
+	while (*t.script != '\0')
+		ck_assert(step(&t));
+	const uint32_t n_left = totals.n_left;
+	t.script = "DdDd";
+	run_whole(t);
+	ck_assert_uint_eq(totals.n_left, n_left);
+	ck_assert_uint_eq(count_open(&cached), n_open + 1);
+	end();
+}
+
 START_TEST(the_filters_stop_carrying_a_flow_that_the_worker_ends)
 {
 	struct talk t = { 1, 1000, IP_PROTO_TCP, .script = "SsA" };
@@ -632,6 +652,7 @@ int main(void)
 		a_port_that_is_reused_quickly_keeps_its_open_connection,
 		a_connection_to_an_earlier_port_of_the_dip_does_not_end_the_next_one_from_its_client,
 		a_connection_goes_on_after_a_forged_reset_although_the_worker_had_no_entry_for_it,
+		a_connection_that_completes_an_earlier_syn_cookie_returns_to_the_filters,
 		the_filters_stop_carrying_a_flow_that_the_worker_ends,
 		the_machine_is_not_shown_the_port_of_a_connection_that_the_worker_has_yet_to_read,
 		a_connection_that_overtakes_a_syn_of_the_worker_keeps_its_port,

@@ -170,12 +170,11 @@ IN_BOTH_FAMILIES(only_a_connection_that_lasts_or_carries_much_gets_a_pin)
 static void flood_with_strays(void)
 {
 	const uint16_t port = port_of_a();
-	site.is_cut = true;
+	memset(&site.hosts[0].agent.strays, 0, sizeof site.hosts[0].agent.strays); // the VM must not adopt them
 	for (uint32_t i = 0; at_owner->drops[DROP_CHAIN_LIMITED] == 0; i++) {
 		ck_assert_uint_le(i, 2 * AGENT_CHAIN_PPS);
 		(void)client_sends(port, TCP_ACK);
 	}
-	site.is_cut = false;
 }
 
 static void restart_owner(void)

@@ -3,6 +3,7 @@
 
 #include "common/packet/checksum.h"
 #include "hostagent/core/chain/chain.h"
+#include "hostagent/core/path/conntrack/chain_limit.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"
@@ -449,13 +450,65 @@ START_TEST(an_icmp_error_follows_the_chain_of_the_packet_inside)
 }
 END_TEST
 
+// Sends segments that no owner knows, so the chain returns each one. Returns how many have taken the chain.
+static uint32_t flood_with_strays(uint32_t n)
+{
+	uint32_t n_sent = 0;
+	uint16_t mark;
+	memset(&f.agent.strays, 0, sizeof f.agent.strays);
+	for (uint32_t i = 0; i < n; i++) {
+		if (strcmp(next_of(tcp_from(MUX, "10.1.1.11", (uint16_t)i, 80, TCP_ACK), &mark), "10.1.2.11") != 0)
+			continue;
+		n_sent++;
+		(void)next_of(marked(tcp_from(HOST2, "10.1.1.11", (uint16_t)i, 80, TCP_ACK), mark | CHAIN_MARK_ADOPT), &mark);
+	}
+	return n_sent;
+}
+
+// The earlier owner has these flows, so their packets do not come back.
+static void assert_moved_flows_are_found(void)
+{
+	uint16_t mark;
+	for (uint16_t i = 1; i <= AGENT_CHAIN_PPS * 3 / 2; i++) {
+		const struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = i, .dst_port = 53 };
+		const struct test_frame datagram = test_udp(&t, "data", 4);
+		ck_assert_str_eq(next_of(marked(fixture_encapsulate(MUX, "10.1.1.11", &datagram), 0), &mark), "10.1.2.11");
+		ck_assert_str_eq(next_of(tcp_from(MUX, "10.1.1.11", i, 80, TCP_ACK), &mark), "10.1.2.11");
+	}
+}
+
+START_TEST(moved_flows_are_found_beyond_the_limit_also_a_second_after_a_flood)
+{
+	static const char *const owners[] = { "10.1.2.11", "10.1.1.11", nullptr };
+	set_up();
+	fixture_change(&f, fixture_two_histories(VIP, owners, owners));
+	assert_moved_flows_are_found();
+	ck_assert_uint_lt(flood_with_strays(AGENT_CHAIN_PPS), AGENT_CHAIN_PPS);
+	agent_set_now(&f.agent, mono_add_us(f.agent.now, CHAIN_FLOODED_US));
+	assert_moved_flows_are_found();
+	fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(strays_that_get_lost_on_the_chain_are_limited_too)
+{
+	uint16_t mark;
+	set_up();
+	token_shares_init(&f.agent.chain_limit, 100, 100, f.agent.now);
+	for (uint16_t i = 1; i < 200 * CHAIN_SAMPLE; i++)
+		(void)next_of(tcp_from(MUX, "10.1.1.11", i, 80, TCP_ACK), &mark);
+	ck_assert_uint_gt(f.agent.counters.drops[DROP_CHAIN_LIMITED], 50 * CHAIN_SAMPLE);
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_flood_of_strays_is_limited)
 {
 	static const char *const dns[] = { "10.1.2.11", "10.1.1.11", NULL };
 	uint16_t mark;
 	set_up();
-	for (uint32_t i = 0; i < AGENT_CHAIN_PPS; i++)
-		ck_assert_str_eq(next_of(tcp_from(MUX, "10.1.1.11", (uint16_t)i, 80, TCP_ACK), &mark), "10.1.2.11");
+	const uint32_t n_sent = flood_with_strays(AGENT_CHAIN_PPS + 1000);
+	ck_assert(n_sent > AGENT_CHAIN_PPS * 9 / 10 && n_sent <= AGENT_CHAIN_PPS);
 	expect("one more", tcp_from(MUX, "10.1.1.11", 40000, 80, TCP_ACK), "drop chain_limited");
 	fixture_change(&f, fixture_history(VIP, IP_PROTO_UDP, 53, dns));
 	struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = 5000, .dst_port = 53 };
@@ -475,10 +528,7 @@ START_TEST(a_flood_of_strays_at_one_vip_stops_no_connection_of_another)
 	uint16_t mark;
 	set_up();
 	fixture_change(&f, fixture_history("203.0.113.12", IP_PROTO_TCP, 80, other));
-	for (uint32_t i = 0; i < 3 * AGENT_CHAIN_PPS; i++) {
-		struct test_frame stray = tcp_from(MUX, "10.1.1.11", (uint16_t)i, 80, TCP_ACK);
-		(void)fixture_inbound(&f, &stray);
-	}
+	ck_assert_uint_le(flood_with_strays(3 * AGENT_CHAIN_PPS), AGENT_CHAIN_PPS);
 	for (uint16_t i = 0; i < 100; i++) {
 		struct test_tuple t = { .src = CLIENT, .dst = "203.0.113.12", .src_port = i, .dst_port = 80 };
 		struct test_frame inner = test_tcp(&t, TCP_ACK, NULL, 20);
@@ -602,6 +652,8 @@ SUITE_MAIN("agent chained", what_is_unknown_goes_to_the_next_owner_in_a_header_o
            a_drained_dip_says_that_it_is_vacant_only_after_its_last_datagram_flow,
            a_flow_that_was_reached_by_a_detour_is_reported_to_every_mux,
            an_icmp_error_follows_the_chain_of_the_packet_inside, a_flood_of_strays_is_limited,
+           moved_flows_are_found_beyond_the_limit_also_a_second_after_a_flood,
+           strays_that_get_lost_on_the_chain_are_limited_too,
            a_flood_of_strays_at_one_vip_stops_no_connection_of_another,
            an_agent_that_lost_its_table_adopts_its_own_connections_again, options_of_the_outer_header_are_left_behind,
            flows_of_a_table_that_was_attached_are_counted,

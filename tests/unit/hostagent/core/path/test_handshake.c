@@ -161,14 +161,31 @@ START_TEST(the_handshake_that_is_not_this_vms_leaves_its_own_as_it_is)
 }
 END_TEST
 
-START_TEST(the_vms_latest_answer_counts)
+// With SYN cookies, the VM may answer each copy of the SYN with another number.
+START_TEST(the_client_may_acknowledge_any_answer_of_the_vm)
+{
+	for (uint32_t chosen = 0; chosen < 3; chosen++) {
+		set_up();
+		for (uint32_t i = 0; i < 3; i++) {
+			client_sends(TCP_SYN, 0, "vm0");
+			vm_sends(TCP_SYN | TCP_ACK, ISN + i * 1000000);
+		}
+		client_sends(TCP_ACK, OTHER_ISN + 1, "10.1.2.11");
+		client_sends(TCP_ACK, ISN + chosen * 1000000 + 1, "vm0");
+		ck_assert_int_eq(state(), FLOW_ESTABLISHED);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(a_vm_that_has_refused_may_answer_again)
 {
 	set_up();
 	vm_answers(TCP_SYN | TCP_ACK);
 	vm_sends(TCP_SYN | TCP_ACK, ISN + 1000000);
-	client_sends(TCP_ACK, ISN + 1, "10.1.2.11");
 	vm_sends(TCP_RST | TCP_ACK, ISN + 1000001);
 	ck_assert_int_eq(state(), FLOW_REFUSED);
+	client_sends(TCP_ACK, ISN + 1, "10.1.2.11");
 	vm_sends(TCP_SYN | TCP_ACK, ISN);
 	client_sends(TCP_ACK, ISN + 1, "vm0");
 	fixture_fini(&f);
@@ -366,8 +383,8 @@ START_TEST(a_large_frame_is_cut_when_its_flow_has_ended)
 END_TEST
 
 SUITE_MAIN("agent handshake", what_acknowledges_another_vm_is_sent_on_and_what_acknowledges_this_one_is_not,
-           the_handshake_that_is_not_this_vms_leaves_its_own_as_it_is, the_vms_latest_answer_counts,
-           an_answer_without_a_flow_is_adopted_with_its_number,
+           the_handshake_that_is_not_this_vms_leaves_its_own_as_it_is, the_client_may_acknowledge_any_answer_of_the_vm,
+           a_vm_that_has_refused_may_answer_again, an_answer_without_a_flow_is_adopted_with_its_number,
            who_has_the_connection_takes_it_from_the_chain_and_reports_it,
            a_half_open_one_is_passed_by_also_in_the_middle_of_a_chain, when_nobody_else_has_it_the_vm_decides,
            it_is_the_flows_own_vm_that_decides_whichever_dip_the_mux_chose,
