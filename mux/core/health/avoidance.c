@@ -18,7 +18,8 @@ void avoidance_init(struct avoidance *a)
 {
 	*a = (struct avoidance){ .avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
 		                                  .reports = KEYED_ARRAY(struct backend_report, key),
-		                                  .holder_vips = KEYED_ARRAY(struct holder_vip, vip) },
+		                                  .holder_vips = KEYED_ARRAY(struct holder_vip, vip),
+		                                  .written_off = KEYED_ARRAY(struct written_off_dip, dip) },
 		                     .hosts = KEYED_ARRAY(struct avoided_host, name),
 		                     .due_vips = KEYED_ARRAY(struct ip_addr, bytes),
 		                     .reports_expire_us = UINT64_MAX };
@@ -30,6 +31,7 @@ void avoidance_fini(struct avoidance *a)
 	keyed_array_fini(&a->avoided.reports);
 	keyed_array_fini(&a->hosts);
 	keyed_array_fini(&a->avoided.holder_vips);
+	keyed_array_fini(&a->avoided.written_off);
 	keyed_array_fini(&a->due_vips);
 }
 
@@ -191,6 +193,23 @@ static void expire_holder_vips(struct avoidance *a, struct mono_time now)
 	}
 }
 
+// Keeps each DIP for as long as it is written off, and then until the probes have had time to find its host again.
+static void expire_written_off(struct avoidance *a, const struct store *store, struct mono_time now)
+{
+	for (uint32_t i = a->avoided.written_off.n; i-- > 0;) {
+		struct written_off_dip *w = keyed_array_at(&a->avoided.written_off, i);
+		const struct ip_addr dip = w->dip;
+		const struct endpoint_view v = { .vip = store_lookup_history(store, &w->vip) };
+		if (w->until_us == 0 ||
+		    (backend_is_written_off(&v, &dip) && keyed_array_lookup(&a->avoided.dips, &dip) != nullptr))
+			w->until_us = now.us + AVOIDANCE_RETURN_US;
+		if (w->until_us > now.us)
+			continue;
+		keyed_array_remove(&a->avoided.written_off, &dip);
+		a->is_stale = true;
+	}
+}
+
 static void follow_site(struct avoidance *a, bool has_leader, bool asks_reports, struct mono_time now)
 {
 	if (has_leader != a->avoided.has_leader || a->leader_changed_us == 0)
@@ -227,6 +246,7 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 		note_awaited(a, store, paths, now);
 	update_hosts(a, now);
 	expire_holder_vips(a, now);
+	expire_written_off(a, store, now);
 	if (now.us >= a->reports_expire_us)
 		expire_reports(a, now);
 	return a->is_stale || a->due_vips.n > 0;
@@ -279,10 +299,26 @@ void avoidance_set_cut_off(struct avoidance *a, bool is_cut_off)
 	a->avoided.is_cut_off = is_cut_off;
 }
 
+// Notes the avoided DIPs that a VIP's history writes off. If memory is short, their return waits for the probes.
+static void note_written_off(struct avoidance *a, const struct store *store, const struct ip_addr *vip)
+{
+	const struct vip_history *h = store_lookup_history(store, vip);
+	for (uint32_t i = 0; h != nullptr && i < h->n_silent + h->n_gone; i++) {
+		const struct ip_addr *dip = i < h->n_silent ? &h->silent[i] : &h->gone[i - h->n_silent];
+		if (keyed_array_lookup(&a->avoided.dips, dip) == nullptr)
+			continue;
+		struct written_off_dip *w = keyed_array_put(&a->avoided.written_off, dip);
+		if (w != nullptr)
+			w->vip = *vip;
+	}
+}
+
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change)
 {
 	const struct table_dip *dips = change->dips.items;
 	follow_holder_vips(a, store, change);
+	for (uint32_t i = 0; !change->is_all && a->hosts.n > 0 && i < change->n_vips; i++)
+		note_written_off(a, store, &change->vips[i]);
 	a->is_stale |= a->hosts.n > 0 && change->is_all;
 	for (uint32_t i = 0; a->hosts.n > 0 && i < change->dips.n; i++)
 		a->is_stale |= keyed_array_lookup(&a->avoided.dips, &dips[i].dip) != nullptr ||
@@ -335,6 +371,8 @@ static int renew_dips(struct avoidance *a, const struct store *store, struct tab
 	if (code != 0)
 		return code;
 	TRY(list_dips(a, store, &a->avoided.dips));
+	for (uint32_t i = 0; a->avoided.dips.n > 0 && i < store->vips.n; i++)
+		note_written_off(a, store, &store_vip(store, i)->vip);
 	TRY(add_users(store, &a->avoided.dips, change));
 	for (uint32_t i = 0; i < a->avoided.reports.n; i++)
 		TRY(tables_change_note_vip(change, &reports[i].key.vip));

@@ -72,6 +72,18 @@ static int compare_members(const void *dip, const void *member)
 	return ip_addr_compare(dip, &((const struct maglev_member *)member)->dip);
 }
 
+// Returns true if the leader has just heard from a host that this mux's probes may still count as lost. A stand-in would
+// restart datagram flows until the next probe, so these follow the leader.
+static bool leader_has_seen_return(const struct endpoint_view *v, const struct ip_addr *dip, bool is_present)
+{
+	const struct avoided *avoided = v->from->avoided;
+	if (!avoided->has_leader || v->from->config->protocol == IP_PROTO_TCP)
+		return false;
+	if (keyed_array_lookup(&avoided->written_off, dip) == nullptr || backend_is_written_off(v, dip))
+		return false;
+	return is_present || (v->vip != nullptr && vip_history_has_dip(v->vip, dip));
+}
+
 // A host without one reports no failure, and must not pass for healthy.
 static bool has_agent(const struct node_info *host)
 {
@@ -149,7 +161,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	}
 	b.is_approved = b.is_present || endpoint_history_is_idle_backup(v->history, dip);
 	uint32_t flaws = 0;
-	if (avoided != nullptr) {
+	if (avoided != nullptr && !leader_has_seen_return(v, dip, b.is_present)) {
 		const enum reach lasting_reach = b.is_decided_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
 		b.reach = avoided->reach[from->config->protocol == IP_PROTO_TCP ? REACH_FOR_TCP : REACH_FOR_OTHERS];
 		b.has_returned = lasting_reach == REACH_RETURNING;

@@ -42,11 +42,19 @@ struct holder_vip {
 	uint64_t until_us; // of one that is_spread; 0: the next step sets it
 };
 
+// An avoided DIP that the managers have found silent or dead, now or a moment ago.
+struct written_off_dip {
+	struct ip_addr dip;
+	struct ip_addr vip; // whose history says so
+	uint64_t until_us; // 0: the next step sets it
+};
+
 // What a mux knows beyond its store. mux/core/health/avoidance.h keeps it up to date.
 struct avoided {
 	struct keyed_array dips; // struct avoided_dip
 	struct keyed_array reports; // struct backend_report
 	struct keyed_array holder_vips; // struct holder_vip: all that stay at their holder
+	struct keyed_array written_off; // struct written_off_dip
 	bool has_leader;
 	bool asks_reports; // of the servers, since they are few
 	bool is_cut_off; // from its segment, or it was so a moment ago

@@ -291,6 +291,41 @@ START_TEST(a_new_flow_does_not_ask_an_earlier_owner_that_is_lost)
 	end();
 }
 
+static void put_udp_history(const char *generations)
+{
+	struct vip_history *history = test_history(VIP, generations);
+	const struct ip_addr vip = history->vip;
+	struct tables_change change;
+	history->endpoints[0].protocol = IP_PROTO_UDP;
+	fixture_put_history(w.mux, history);
+	tables_change_begin(&change, false);
+	ck_assert_int_eq(tables_change_note_vip(&change, &vip), 0);
+	tables_change_end(&change);
+	avoidance_on_change(&w.avoidance, &w.mux->store, &change);
+	tables_change_fini(&change);
+}
+
+// The mark would restart the flows that c has from the first generation.
+START_TEST(datagrams_follow_the_leader_for_two_seconds_when_it_hears_first_that_a_host_is_back)
+{
+	for (uint32_t written_off_ms = 100; written_off_ms < 5000; written_off_ms += 2000) {
+		begin_with(IP_PROTO_UDP, "c, b");
+		w.has_leader = true;
+		w.lost = "b";
+		pass_ms(written_off_ms);
+		put_udp_history("c, b, a; ; b");
+		pass_ms(9000);
+		put_udp_history("c, b, a");
+		ck_assert(!encap_is_marked(send_from(1, 0).mark, ENCAP_STAND_IN));
+		put_udp_history("c, a b");
+		pass_ms(1500);
+		ck_assert_str_eq(receivers(), "ab");
+		pass_ms(600); // only this mux does not reach it
+		ck_assert_str_eq(receivers(), "a");
+		end();
+	}
+}
+
 // Checks that exactly those connections must begin where they arrive whose owner or candidate is b.
 static void check_offers_avoid_b(const char *generations, const char *lost, const char *failing)
 {
@@ -1141,6 +1176,7 @@ SUITE_MAIN("avoidance", whatever_a_leader_has_recorded_the_reports_decide_which_
            with_a_leader_it_gets_connections_at_once_while_agents_still_search,
            a_mux_that_reaches_nobody_sends_where_it_did_and_takes_the_first_that_returns,
            udp_waits_as_long_as_an_agent_may_take_to_restart, a_new_flow_does_not_ask_an_earlier_owner_that_is_lost,
+           datagrams_follow_the_leader_for_two_seconds_when_it_hears_first_that_a_host_is_back,
            an_owner_may_offer_a_connection_only_to_a_candidate_that_can_serve,
            a_silent_host_unsettles_only_if_it_runs_a_mux_and_a_dead_one_never_does,
            a_server_that_answers_keeps_its_connections_while_the_managers_still_call_it_dead,
