@@ -225,6 +225,13 @@ static void boot(struct sim *s, uint32_t i)
 
 // ---- the leader's marks ----
 
+// A real agent reports its health only after its first update, and that report ends its host's mark.
+static bool has_caught_up(struct sim *s, uint32_t host)
+{
+	const struct subscriber *sub = subscriber_of(s, node_of_host(s, host));
+	return sub->is_connected && !sub->has_update;
+}
+
 static void mark(struct sim *s, uint32_t i)
 {
 	struct server *server = &s->failover->servers[i];
@@ -236,7 +243,7 @@ static void mark(struct sim *s, uint32_t i)
 		return;
 	}
 	if (!is_away) {
-		if (server->away_since_us == 0 || !subscriber_of(s, node_of_host(s, i))->is_connected)
+		if (server->away_since_us == 0 || !has_caught_up(s, i))
 			return;
 		server->away_since_us = 0;
 		if (gone != NULL)
