@@ -65,6 +65,11 @@ class FabricTest(unittest.TestCase):
     def assert_redundant(self) -> bool:
         return assert_redundant(self, self.lab, fabric_traffic.SERVED)
 
+    def drain(self, leaf: str, is_drained: bool) -> None:
+        router = self.site.topo.nodes[leaf]
+        lines = "configure", f"router bgp {router.own_as}", "bgp graceful-shutdown" if is_drained else "no bgp graceful-shutdown"
+        frr.vtysh(self.site.node_directory(router), *(f"--command={line}" for line in lines))
+
     def check_faults(self, is_chosen: Callable[[Fault], object]) -> None:
         pattern = os.environ.get("ANANTA_FAULTS")
         faults = [fault for fault in all_faults(self.site.topo) if (re.search(pattern, fault.name) if pattern else is_chosen(fault))]
@@ -112,11 +117,6 @@ class Routed(FabricTest):
     def test_traffic_outlasts_each_routing_daemon(self) -> None:
         self.check_kind("daemon")
 
-    def drain(self, leaf: str, is_drained: bool) -> None:
-        router = self.site.topo.nodes[leaf]
-        lines = "configure", f"router bgp {router.own_as}", "bgp graceful-shutdown" if is_drained else "no bgp graceful-shutdown"
-        frr.vtysh(self.site.node_directory(router), *(f"--command={line}" for line in lines))
-
     def wait_for_gateways(self, *wanted: tuple[str, bool]) -> None:
         def are_shown(node: str) -> bool:
             gateways = self.lab.ask(node[:-1], "show", node)["gateways"]
@@ -138,6 +138,29 @@ class Routed(FabricTest):
             self.lab.mend("leaf2", spine)
         self.drain("leaf1", False)
         self.wait_for_gateways(("good", True), ("good", True))
+
+
+@long_tier
+class Drain(FabricTest):
+    def test_a_drained_leaf_keeps_its_mux_while_the_spines_are_slow(self) -> None:
+        """A leaf that preferred a spine's route would send the packets of that spine back to it."""
+        fabric_traffic.publish(self.lab)
+        eventually(self.assert_redundant, "the new fabric is redundant")
+        vip = next(vip for vip in fabric_traffic.SERVED if ":" not in vip)
+        leaves = self.site.topo.of_kind("leaf")
+        for spine in "spine1", "spine2":
+            self.lab.kill(spine, "STOP", "bgpd")
+            self.addCleanup(self.lab.kill, spine, "CONT", "bgpd")
+        for leaf in leaves:
+            self.drain(leaf.name, True)
+
+        def preferences(leaf) -> set[int]:
+            paths = frr.show(self.site.node_directory(leaf), "bgpd", f"bgp ipv4 unicast {vip}")["paths"]
+            return {path.get("locPrf", 100) for path in paths}
+
+        for leaf in leaves:
+            eventually(lambda: 0 in preferences(leaf), f"{leaf.name} is drained")
+            self.assertEqual(preferences(leaf), {0}, leaf.name)
 
 
 class Segment(Routed):

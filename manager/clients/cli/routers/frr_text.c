@@ -98,6 +98,9 @@ static void write_address_family(const struct router *r, const struct frr_family
 		if (!router_has_group(r, group))
 			continue;
 		fprintf(out, "  neighbor %s activate\n", router_group_names[group]);
+		// A drain lowers the preference of all routes. If FRR had to ask its peers for them again, a leaf could prefer
+		// a spine's route to a node's for a moment, while that spine still sends to the leaf.
+		fprintf(out, "  neighbor %s soft-reconfiguration inbound\n", router_group_names[group]);
 		if (!router_has_group(r, ROUTER_UPSTREAM))
 			fprintf(out, "  neighbor %s default-originate\n", router_group_names[group]);
 	}

@@ -58,6 +58,15 @@ START_TEST(only_a_router_without_upstream_routers_originates_a_default_route)
 }
 END_TEST
 
+START_TEST(frr_keeps_the_routes_of_all_peers_so_that_a_drain_lowers_them_at_once)
+{
+	make_lone_router();
+	ck_assert_int_eq(router_add_peers(&router, ROUTER_UPSTREAM, "10.9.1.0", &err), 0);
+	ck_assert(text_has(router_write_frr, "  neighbor nodes soft-reconfiguration inbound\n"));
+	ck_assert(text_has(router_write_frr, "  neighbor upstream soft-reconfiguration inbound\n"));
+}
+END_TEST
+
 START_TEST(a_family_without_prefixes_accepts_no_route)
 {
 	make_lone_router();
@@ -182,6 +191,7 @@ END_TEST
 
 SUITE_MAIN("router-config", a_peer_is_a_range_an_address_or_an_interface,
            only_a_router_without_upstream_routers_originates_a_default_route,
+           frr_keeps_the_routes_of_all_peers_so_that_a_drain_lowers_them_at_once,
            a_family_without_prefixes_accepts_no_route, bfd_can_be_left_out, a_wrong_peer_is_refused_with_the_reason,
            options_that_cannot_work_together_are_refused, a_password_is_one_line_of_up_to_80_characters,
            lists_fill_to_their_limits, a_network_prefix_is_accepted_as_it_is_and_also_from_muxes,
