@@ -47,6 +47,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/cache/special_flows.c
   core/path/cache/kernel_only.c
   core/path/commit/commit.c
+  core/path/commit/direct.c
   core/path/commit/follow.c
   core/path/conntrack/datagrams.c
   core/path/conntrack/failover.c

@@ -121,6 +121,7 @@ struct flow_entry {
 			uint16_t l4_delta; // and of addresses and ports
 		};
 		uint32_t vm_isn; // while the state is FLOW_SYN_ACK: the sequence number of the VM's SYN-ACK
+		uint32_t direct_mark; // of a flow without translation: flow_entry_is_direct
 		uint32_t asked_ms; // while it is FLOW_UDP_DOUBTED: since when the client has asked in vain; 0: it has not
 		struct {
 			uint16_t config; // of both the lower 16 bits
@@ -588,9 +589,28 @@ static inline bool flow_entry_is_answer(const struct flow_entry *e, uint32_t ack
 	return flow_entry_served_state(e) == FLOW_SYN_ACK && ack - e->vm_isn <= FLOW_EARLY_BYTES;
 }
 
+// Both halves are zero in one's complement, so the mark leaves a flow's deltas valid. Computed ones never equal it.
+#define FLOW_DIRECT_MARK 0xffffu
+
+// Returns true if the flow's remote has sent a packet to the DIP itself. A flow without translation may lack that
+// proof, since the walls also track unanswered connections and those of whole VIPs.
+static inline bool flow_entry_is_direct(const struct flow_entry *e)
+{
+	return e->direct_mark == FLOW_DIRECT_MARK && addr_ref_equal(e->vip, e->dip);
+}
+
+static inline void flow_entry_mark_direct(struct flow_entry *e)
+{
+	if (addr_ref_equal(e->vip, e->dip))
+		e->direct_mark = FLOW_DIRECT_MARK;
+}
+
 // The VM sent a SYN with this sequence number, and the flow was touched with it.
+// A copy of a flow gets its direct mark this way, too.
 static inline void flow_entry_note_isn(struct flow_entry *e, uint32_t isn)
 {
+	if (isn == FLOW_DIRECT_MARK)
+		flow_entry_mark_direct(e);
 	if ((e->state & FLOW_STATE_MASK) == FLOW_SYN_ACK)
 		e->vm_isn = isn;
 }

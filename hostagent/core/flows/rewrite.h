@@ -74,7 +74,8 @@ static inline void flow_entry_put_deltas(struct flow_entry *e, struct flow_delta
 
 static inline void flow_entry_set_deltas(const struct flow_table *t, struct flow_entry *e)
 {
-	flow_entry_put_deltas(e, flow_entry_make_deltas(t, e));
+	if (!flow_entry_is_direct(e))
+		flow_entry_put_deltas(e, flow_entry_make_deltas(t, e));
 }
 
 // Of a flow whose state has them (flow_state_lacks_deltas).

@@ -96,6 +96,7 @@ ananta_test(agent-walled PURE SOURCES core/path/test_walled.c DEPENDS agent_fixt
 ananta_test(agent-connection-scan PURE SOURCES core/path/test_connection_scan.c DEPENDS agent_fixture)
 ananta_test(agent-as-is PURE SOURCES core/path/test_as_is.c DEPENDS agent_fixture)
 ananta_test(agent-direct PURE SOURCES core/path/test_direct.c DEPENDS agent_fixture)
+ananta_test(agent-direct-connections PURE SOURCES core/path/test_direct_connections.c DEPENDS agent_fixture)
 ananta_test(agent-whole PURE SOURCES core/path/test_whole.c DEPENDS agent_fixture)
 ananta_test(agent-moves PURE SOURCES core/path/moves/test_moves.c DEPENDS agent_fixture)
 ananta_test(probe-messages PURE SOURCES core/health/probes/test_probe_messages.c DEPENDS agent_core test_vips)

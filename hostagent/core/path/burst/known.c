@@ -63,6 +63,8 @@ static bool deliver_whole(struct agent *a, struct agent_packet *io)
 	    packet_is_from_prober(a, p) || (w->rules != nullptr && !whole_rules_pass(p, w)) || whole_needs_flow(a, p, w) ||
 	    !network_allows_client(a, p, w->port) || !passes_walls(a, p, FLOW_INBOUND, &tracked))
 		return false;
+	if (tracked != nullptr && flow_entry_is_direct(tracked))
+		return false;
 	if (tracked != nullptr)
 		flow_entry_see(&a->flows, flow_to_change(a, tracked));
 	else if (p->ip.protocol == IP_PROTO_UDP && dip_flows_has_any(&a->dip_flows, w->dip) &&

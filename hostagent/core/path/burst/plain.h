@@ -8,6 +8,7 @@
 #include "hostagent/core/path/burst/inbound.h"
 #include "hostagent/core/path/burst/known.h"
 #include "hostagent/core/path/burst/outbound.h"
+#include "hostagent/core/path/commit/direct.h"
 #include "hostagent/core/path/resolve/self_call.h"
 
 // Returns the packet in the parsed form that the functions of packet/addresses.h take.
@@ -50,7 +51,17 @@ APART static bool plain_burst_is_tracked(const struct agent *a, const struct age
 
 // ---- From the uplink ----
 
-// Returns true if the VM's reply to this packet could be taken for one of an endpoint's or a whole VIP's flow.
+// Delivers a packet that has no flow, and records its connection as a direct one.
+FOR_EACH_FAMILY void plain_burst_give_untracked(struct agent *a, struct agent_packet *p, bool is_ip6)
+{
+	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
+	direct_note(a, p->in.port, packet_reply_key(&view, view.ip.dst, view.ip.dst_port), packet_src(&view), is_ip6,
+	            view.ip.tcp_flags);
+	burst_give(a, p, p->frame + ETH_BYTES, view.ip.l3_bytes, p->in.port, is_ip6);
+	counter_add(&a->counters.inbound_plain_packets, 1);
+}
+
+// Returns true if the VM's reply to this packet could be taken for one that must be translated.
 APART static bool plain_burst_is_mistakable(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
@@ -68,7 +79,7 @@ FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct 
 		return true;
 	if (__builtin_expect((c->ranges.n | c->wholes.n) == 0, 1)) {
 		if (agent_config_lookup_service(c, view.ip.dst, view.ip.dst_port, view.ip.protocol) == nullptr)
-			return walls_are_concerned(a, &view, port);
+			return walls_are_concerned(a, &view, port) || (c->n_snats != 0 && plain_burst_is_mistakable(a, p, is_ip6));
 		if (__builtin_expect(view.ip.protocol == IP_PROTO_TCP, 1))
 			return true;
 	}
@@ -102,8 +113,7 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 	}
 	p->wait = WAIT_NOTHING;
 	p->reason = DROP_NONE;
-	burst_give(a, p, p->frame + ETH_BYTES, plain_burst_view(p, FROM_NETWORK, is_ip6).ip.l3_bytes, p->in.port, is_ip6);
-	counter_add(&a->counters.inbound_plain_packets, 1);
+	plain_burst_give_untracked(a, p, is_ip6);
 	return true;
 }
 
@@ -121,10 +131,14 @@ FOR_EACH_FAMILY bool plain_burst_deliver(struct agent *a, struct agent_packet *p
 	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
 	struct flow_entry *e =
 		p->in.candidate == FLOW_NO_CANDIDATE ? nullptr : plain_burst_flow(a, &view, p->in.candidate, FLOW_INBOUND);
-	if (__builtin_expect(e != nullptr, 1))
-		flow_entry_see(&a->flows, e);
-	else if (!plain_burst_is_untracked(a, p, is_ip6))
-		return false;
+	if (__builtin_expect(e == nullptr, 0)) {
+		if (!plain_burst_is_untracked(a, p, is_ip6))
+			return false;
+		plain_burst_give_untracked(a, p, is_ip6);
+		return true;
+	}
+	flow_entry_see(&a->flows, e);
+	flow_entry_mark_direct(e);
 	burst_give(a, p, p->frame + ETH_BYTES, view.ip.l3_bytes, p->in.port, is_ip6);
 	counter_add(&a->counters.inbound_plain_packets, 1);
 	return true;
@@ -153,10 +167,16 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 
 // Returns true if a VM's packet may need translation: its sender is a member, or it leaves with a whole VIP or SNAT.
 // This path keeps a member's DIP only in packets to its own network, for which the function is not called.
-APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p, bool is_ip6)
+// `e` is the packet's flow, or NULL.
+APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p,
+                                            const struct flow_entry *e, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
-	return packet_network(a, &view) != nullptr || whole_of_sender(a, &view) != nullptr ||
+	if (packet_network(a, &view) != nullptr)
+		return true;
+	if (e != nullptr && flow_entry_is_direct(e))
+		return false;
+	return whole_of_sender(a, &view) != nullptr ||
 	       (agent_config_lookup_snat(a->config, view.ip.src) != nullptr && !packet_is_to_inside(a, &view));
 }
 
@@ -169,6 +189,8 @@ APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p
 	in->port = p->port;
 	in->dip = in->ip.src;
 	if (packet_network(a, in) != nullptr && (packet_is_to_open_service(a, in) || packet_is_routed(a, in)))
+		return false;
+	if (a->has_outside_remotes[p->port][is_ip6] && packet_is_direct(a, in, nullptr))
 		return false;
 	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, in->ip.src);
 	return w != nullptr && (in->ip.tcp_flags & TCP_SYN) == 0 && known_burst_send_whole(a, p, w);
@@ -216,9 +238,11 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, const struct age
 		return !needs_flow && agent_owns_port(a, port) && !walls_want_flow(a, &tuple);
 	}
 	struct flow_entry *e = plain_burst_flow(a, &view, candidate, FLOW_INBOUND);
-	if (e != nullptr)
-		flow_entry_see(&a->flows, e);
-	return e != nullptr;
+	if (e == nullptr)
+		return false;
+	flow_entry_see(&a->flows, e);
+	flow_entry_mark_direct(e);
+	return true;
 }
 
 // Forwards a VM's packet that has no translated flow to a local VM or the uplink (stage 3). Stage 1 of the outbound
@@ -248,7 +272,7 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 			return false;
 		burst_give(a, p, p->frame + ETH_BYTES, plain_burst_view(p, FROM_VM, is_ip6).ip.l3_bytes, port, is_ip6);
 		counter_add(&a->counters.local_packets, 1);
-	} else if (may_be_translated && plain_burst_is_translated(a, p, is_ip6)) {
+	} else if (may_be_translated && plain_burst_is_translated(a, p, e, is_ip6)) {
 		if (!plain_burst_send_whole(a, p, is_ip6))
 			return false;
 	} else {

@@ -15,14 +15,15 @@ struct whole_burst {
 	uint64_t n_bytes;
 };
 
-// Returns true if the whole VIP belongs to a local VM without walls, flows or routes. `w` may be NULL.
+// Returns true if the whole VIP belongs to a local VM without walls, flows, routes or direct connections to
+// the outside. `w` may be NULL.
 static inline bool whole_burst_is_simple(const struct agent *a, const struct agent_whole *w)
 {
 	if (w == nullptr || w->port == AGENT_NO_PORT)
 		return false;
 	const struct agent_network *network = a->config->network_of_port[w->port];
 	return !a->config->has_walls[w->port] && !dip_flows_has_any(&a->dip_flows, w->dip) &&
-	       (network == nullptr || network->routes == nullptr);
+	       !a->has_outside_remotes[w->port][false] && (network == nullptr || network->routes == nullptr);
 }
 
 // Returns true if the packet is no SYN and its remote needs no closer look: it is not a martian, an address of the

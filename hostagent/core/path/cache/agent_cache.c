@@ -18,6 +18,18 @@ static enum punt_reason decide(void *user, struct cache_dry_run *t)
 	return special_flows_decide(a, t);
 }
 
+// Keeps a direct connection in the table while the filters carry its remote's packets.
+static void prolong_direct(struct agent *a, const struct cache_key *key)
+{
+	const struct addr_ref remote = cache_addr_is_ip6(key->src)
+	                                   ? flow_table_addr_hash(&a->flows, (const uint8_t *)key->src)
+	                                   : reach_ref_of(a, key->src);
+	const struct flow_key reply = flow_key_make(reach_ref_of(a, key->dst), remote, (be16)(key->ports >> 16),
+	                                            (be16)key->ports, (uint8_t)key->protocol, FLOW_REPLY);
+	(void)direct_table_note(&a->direct, flow_table_hash(&a->flows, &reply), key->protocol == IP_PROTO_TCP ? TCP_ACK : 0,
+	                        a->flows.now_s);
+}
+
 static void count(void *user, const struct cache_traffic *t)
 {
 	struct agent *a = user;
@@ -25,6 +37,8 @@ static void count(void *user, const struct cache_traffic *t)
 	if (t->key->action == CACHE_SERVE)
 		return;
 	record_sync_count(a, direction, t->cookie, t->counts.packets, t->counts.bytes);
+	if (t->is_open && direction == FLOW_INBOUND && t->cookie.counted_as == COUNTED_AS_PLAIN && t->counts.packets > 0)
+		prolong_direct(a, t->key);
 	if (t->is_open && a->config != nullptr && t->cookie.flow != SPECIAL_NO_FLOW &&
 	    a->flows.entries[t->cookie.flow].state != FLOW_FREE)
 		agent_flow_see(a, &a->flows.entries[t->cookie.flow]);

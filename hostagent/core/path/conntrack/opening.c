@@ -106,3 +106,19 @@ bool opening_plan(const struct agent *a, struct decision *d, enum claim claim, u
 	opening_decide(d, state, opening);
 	return true;
 }
+
+// The higher it is, the likelier the port is a client's. Linux connects from even ports of 32768 to 60999. Privileged clients, such as those of NFS,
+// take one of 600 to 1023, where few services listen: IPP, LDAP, DNS over TLS, rsync, and FTP and mail over TLS.
+static uint32_t client_rank(be16 wire_port)
+{
+	const uint32_t port = be16_to(wire_port);
+	const bool is_service = port == 631 || port == 636 || port == 853 || port == 873 || (port >= 989 && port <= 995);
+	if (port >= 600 && port < 1024 && !is_service)
+		return 32767;
+	return port >= 32768 && port <= 60999 && port % 2 == 0 ? port + UINT16_MAX : port;
+}
+
+enum flow_direction opening_guess_first(const struct flow_tuple *t)
+{
+	return client_rank(t->dip_port) > client_rank(t->remote_port) ? FLOW_REPLY : FLOW_INBOUND;
+}

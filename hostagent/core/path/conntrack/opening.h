@@ -26,6 +26,9 @@ bool opening_displaces(const struct agent *a, struct decision *d, const struct f
 // keys.
 bool opening_plan(const struct agent *a, struct decision *d, enum claim claim, uint32_t state, enum opening opening);
 
+// Guesses from the ports which side began a connection that is older than its flow.
+enum flow_direction opening_guess_first(const struct flow_tuple *t);
+
 // Plans to open the flow d->tuple, for a caller that knows that both keys are free and has set d->hashes.
 static inline void opening_decide(struct decision *d, uint32_t state, enum opening opening)
 {

@@ -6,7 +6,9 @@
 // A flow that is half-open or has ended may not be the one that is meant, and a detour is reported to the muxes.
 static bool is_for_one_packet(const struct agent *a, const struct packet *p, const struct decision *d)
 {
-	if (d->by >= BY_CHAIN || decision_opens(d) || (d->notes & NOTE_STALE) != 0)
+	// A neighbor's frame may have been rewritten already, so its packets could not take the first pass again.
+	const bool opens = decision_opens(d) && p->origin != FROM_NEIGHBOR;
+	if (d->by >= BY_CHAIN || opens || (d->notes & NOTE_STALE) != 0)
 		return true;
 	return d->flow_op == OP_FOLLOW && p->origin == FROM_MUX &&
 	       (flow_entry_is_half_open(d->flow) || agent_flow_is_over(d->flow) || chain_is_detour(p->mark));

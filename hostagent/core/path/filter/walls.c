@@ -102,29 +102,12 @@ static bool is_error_of_flow(const struct agent *a, const struct packet *p, cons
 	return x->direction == FLOW_INBOUND && !walls_want_flow(a, &quoted);
 }
 
-// The higher it is, the likelier the port is a client's. Linux connects from even ports of 32768 to 60999. Privileged clients, such as those of NFS,
-// take one of 600 to 1023, where few services listen: IPP, LDAP, DNS over TLS, rsync, and FTP and mail over TLS.
-static uint32_t client_rank(be16 wire_port)
-{
-	const uint32_t port = be16_to(wire_port);
-	const bool is_service = port == 631 || port == 636 || port == 853 || port == 873 || (port >= 989 && port <= 995);
-	if (port >= 600 && port < 1024 && !is_service)
-		return 32767;
-	return port >= 32768 && port <= 60999 && port % 2 == 0 ? port + UINT16_MAX : port;
-}
-
-// Who began a TCP connection that is older than the walls.
-static enum flow_direction first_by_ports(const struct flow_tuple *t)
-{
-	return client_rank(t->dip_port) > client_rank(t->remote_port) ? FLOW_REPLY : FLOW_INBOUND;
-}
-
 // A segment that the rules let in needs no guess, unless it would reopen a VM's connection to the infrastructure.
 static enum flow_direction guess_first(const struct walls *w, const struct plain *x)
 {
 	if (x->direction == FLOW_INBOUND && !walls_is_infrastructure(w, &x->tuple))
 		return FLOW_INBOUND;
-	return first_by_ports(&x->tuple);
+	return opening_guess_first(&x->tuple);
 }
 
 static enum flow_state first_state(const struct plain *x)
@@ -190,7 +173,7 @@ static bool may_be_older_reply(const struct agent *a, const struct plain *x)
 		return false;
 	if (x->direction == FLOW_INBOUND && agent_config_is_served(c, t->dip, t->dip_port, IP_PROTO_TCP))
 		return false;
-	return first_by_ports(t) != x->direction && walls_evaluate(c, t, flow_opposite(x->direction)) == DROP_NONE;
+	return opening_guess_first(t) != x->direction && walls_evaluate(c, t, flow_opposite(x->direction)) == DROP_NONE;
 }
 
 // Has the member begun this connection to a service of `walls.open`?

@@ -6,6 +6,7 @@
 static bool may_have_flow(const struct agent *a, const struct packet *p)
 {
 	return dip_flows_read(&a->dip_flows, p->dip) > 0 || packet_snat(a, p) != nullptr ||
+	       (a->has_outside_remotes[p->port][p->ip.is_ip6] && whole_of_sender(a, p) != nullptr) ||
 	       (agent_config_has_service(a->config, p->dip) && !packet_is_to_cluster(a, p));
 }
 
@@ -16,7 +17,8 @@ static bool is_tracked(const struct agent *a, const struct packet *p)
 	if (p->origin == FROM_MUX)
 		return !whole_takes_any_fragment(a, p, whole_of_receiver(a, p));
 	if (p->origin != FROM_VM)
-		return (p->origin == FROM_NETWORK || a->shard.n_hops > 0) && walls_are_concerned(a, p, p->port);
+		return (p->origin == FROM_NETWORK || a->shard.n_hops > 0) &&
+		       (walls_are_concerned(a, p, p->port) || packet_is_from_outside(a, p));
 	if (packet_is_routed(a, p)) // a fragment that must be cut for the tunnel comes again, in pieces
 		return packet_fits(p, routes_mtu(a, p->ip.is_ip6)) || !packet_may_be_fragmented(p);
 	const uint16_t to = agent_config_lookup_dip(a->config, p->peer);

@@ -25,7 +25,7 @@ static uint8_t state_to_send(const struct flow_entry *e)
 
 static uint32_t isn_of(const struct flow_entry *e)
 {
-	return flow_entry_state(e) == FLOW_SYN_ACK ? e->vm_isn : 0;
+	return flow_entry_state(e) == FLOW_SYN_ACK || flow_entry_is_direct(e) ? e->vm_isn : 0;
 }
 
 // Never 0. A pass computes it for every flow, and the last pass keeps the VM waiting: hence a CRC of the entry's own bytes.

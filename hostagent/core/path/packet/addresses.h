@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/packet/dhcp/dhcp.h"
+#include "common/packet/icmp.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/path/packet/routes.h"
 
@@ -78,6 +79,19 @@ static inline bool packet_is_dhcp_renewal(const struct parsed *ip)
 static inline bool packet_fits_port(const struct agent *a, const struct packet *p, uint16_t port)
 {
 	return a->port_mtu[port] == 0 || packet_fits(p, a->port_mtu[port]);
+}
+
+// Returns true if the packet is ICMP of this kind, or the first fragment of such a packet that lookup has tracked.
+static inline bool packet_is_icmp_of_kind(const struct packet *p, enum icmp_kind kind)
+{
+	return (p->kind == PACKET_FLOW || p->kind == PACKET_OTHER) && p->status != DROP_L4_LENGTH &&
+	       packet_is_icmp(&p->ip) && icmp_kind_of(p->frame, &p->ip) == kind;
+}
+
+// Returns true if the packet's own key can be that of a flow. A first fragment is a PACKET_FLOW whatever its protocol.
+static inline bool packet_may_have_flow(const struct packet *p)
+{
+	return p->kind == PACKET_FLOW && (packet_has_ports(&p->ip) || ip_protocol_is_any(p->ip.protocol));
 }
 
 // ---- Remotes ----
@@ -276,20 +290,44 @@ static inline bool packet_read_echo(const struct agent *a, struct packet *p)
 	return true;
 }
 
-// Returns true if the VM's reply to this packet to the DIP itself would be taken for one of an endpoint's lost flow
-// (resolve/adoption.c). That does not happen to a reply without a connection that is for an address of the data centre,
-// or that could not leave from the DIP in any case.
+// Returns true if SNAT or a whole VIP would translate the VM's packets to the sender of this packet to the DIP itself.
+static inline bool packet_is_from_outside(const struct agent *a, const struct packet *p)
+{
+	const struct agent_config *c = a->config;
+	if (agent_config_lookup_snat(c, p->ip.dst) == nullptr &&
+	    (!whole_any(a) || whole_map_lookup(&c->wholes, p->ip.dst) == nullptr))
+		return false;
+	return agent_config_network_of(c, p->ip.dst) == nullptr && !packet_is_from_martian(p) &&
+	       !agent_is_inside(a, packet_sender(a, p), packet_remote6(p->frame, &p->ip, FLOW_INBOUND));
+}
+
+// Returns true if the VM's reply to this packet to the DIP itself could be taken for one that the VM begins, or for one
+// of an endpoint's lost flow (resolve/adoption.c). The latter does not happen to a datagram for the data centre.
 static HOT_PATH bool packet_is_mistakable(const struct agent *a, const struct packet *p)
 {
 	const struct agent_config *c = a->config;
-	if (!agent_config_is_served(c, p->ip.dst, p->ip.dst_port, ip_protocol_of_endpoint(p->ip.protocol)))
+	if (agent_config_is_served(c, p->ip.dst, p->ip.dst_port, ip_protocol_of_endpoint(p->ip.protocol)))
+		return p->ip.protocol == IP_PROTO_TCP ||
+		       !agent_config_is_of_cluster(c, packet_sender(a, p), packet_remote6(p->frame, &p->ip, FLOW_INBOUND));
+	return packet_is_from_outside(a, p);
+}
+
+// Returns true if a VM's packet continues a connection whose remote has sent to the DIP itself, so that it must keep
+// the DIP. `flow` is the packet's flow without translation, or NULL. A SYN or an echo request begins something new.
+static inline bool packet_is_direct(const struct agent *a, const struct packet *p, const struct flow_entry *flow)
+{
+	uint64_t hash = p->hash;
+	if (packet_is_from_vip(p) || packet_network(a, p) != nullptr || p->port == a->config->machine_port)
 		return false;
-	if (p->ip.protocol == IP_PROTO_TCP)
-		return true;
-	const struct addr_ref peer = packet_sender(a, p);
-	const uint8_t *remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND);
-	return !agent_config_is_of_cluster(c, peer, remote6) &&
-	       (agent_config_lookup_snat(c, p->ip.dst) == nullptr || agent_is_inside(a, peer, remote6));
+	if (packet_is_icmp_of_kind(p, ICMP_KIND_ECHO_REPLY)) {
+		const struct flow_key key = flow_key_make(p->dip, p->ip.dst, 0, packet_icmp(p)->id, p->ip.protocol, FLOW_REPLY);
+		hash = flow_table_hash(&a->flows, &key);
+	} else if (p->kind == PACKET_ERROR && addr_ref_equal(p->error.dst, p->dip)) {
+		flow = flow_of_key(a, error_key(p->frame, &p->error, FLOW_REPLY));
+	} else if (!packet_may_have_flow(p) || tcp_is_syn(p->ip.tcp_flags)) {
+		return false;
+	}
+	return (flow != nullptr && flow_entry_is_direct(flow)) || direct_table_has(&a->direct, hash, a->flows.now_s);
 }
 
 // Returns true if a VM's packet is TCP to an endpoint's port at another VM of this host. Such a connection needs a

@@ -340,9 +340,8 @@ static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *
 	             traffic);
 	if (d->port == AGENT_NO_PORT || d->port == a->config->machine_port)
 		d->action = ACTION_TO_UPLINK;
-	else if (a->config->has_walls[d->port] || packet_enters_network(a, p, d->port) ||
-	         (rewrite != REWRITE_NONE && a->config->network_of_port[d->port] != nullptr) ||
-	         (rewrite == REWRITE_NONE && p->kind == PACKET_FLOW && packet_is_to_local_service(a, p)))
+	else if (a->config->has_walls[d->port] || packet_enters_network(a, p, d->port) || rewrite != REWRITE_NONE ||
+	         (p->kind == PACKET_FLOW && packet_is_to_local_service(a, p)))
 		decide_again(d, FROM_NEIGHBOR, p->peer);
 	else
 		d->notes |= NOTE_LOCAL;

@@ -3,6 +3,7 @@
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/resolve/plain.h"
 
 #include "hostagent/core/path/packet/read_only.h"
 
@@ -179,7 +180,7 @@ bool adoption_resolve(const struct agent *a, const struct packet *p, struct deci
 	if ((packet_is_to_cluster(a, p) && !is_reply(a, p)) || whole_of_sender(a, p) != nullptr)
 		return false;
 	const struct agent_endpoint *e = p->ip.protocol == IP_PROTO_TCP ? find_owner(a, p, &room) : find_speaker(a, p);
-	return e != nullptr && adopt(a, p, d, e);
+	return e != nullptr && (plain_send_direct(a, p, d) || adopt(a, p, d, e));
 }
 
 // The packet names its endpoint, so it cannot be one of a plain connection, whoever the peer is.

@@ -29,7 +29,6 @@ COLD_PATH static bool aborted_flow(const struct agent *a, const struct packet *p
 	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
 }
 
-// To the outside, a SNATed DIP has no connection of its own: what came from there came by mistake.
 static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct flow_entry *flow = d->flow;
@@ -39,9 +38,7 @@ static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, s
 	}
 	if (addr_ref_equal(flow->vip, flow->dip)) {
 		d->flow_op = OP_TOUCH;
-		if (route(a, p, d))
-			return true;
-		return packet_snat(a, p) != nullptr ? decide_refusal(p, d, DROP_SNAT_NO_FLOW) : plain_send(a, p, d);
+		return route(a, p, d) || plain_send_tracked(a, p, d);
 	}
 	d->by = BY_FLOW;
 	if (__builtin_expect(flow_entry_is_aborted(flow), 0))
@@ -179,6 +176,8 @@ static HOT_PATH bool source_nat(const struct agent *a, const struct packet *p, s
 	d->policy = packet_snat(a, p);
 	if (d->policy == nullptr)
 		return false;
+	if (plain_send_direct(a, p, d))
+		return true;
 	d->by = BY_SNAT;
 	if (p->kind != PACKET_FLOW)
 		return drop_keyless(p, d);

@@ -7,12 +7,6 @@
 
 #include "hostagent/core/path/packet/read_only.h"
 
-static bool is_icmp_of_kind(const struct packet *p, enum icmp_kind kind)
-{
-	return (p->kind == PACKET_FLOW || p->kind == PACKET_OTHER) && p->status != DROP_L4_LENGTH &&
-	       packet_is_icmp(&p->ip) && icmp_kind_of(p->frame, &p->ip) == kind;
-}
-
 // ---- In ----
 
 // As the mux decides it.
@@ -58,14 +52,15 @@ bool whole_rules_pass(const struct packet *p, const struct agent_whole *w)
 	return !is_for_endpoint(p, w) && is_let_in(p, w);
 }
 
-// A flow of the same client port to the same port of the VM, by way of an endpoint, would take the VM's answers. No other client port can
-// be shown without a flow.
+// A flow of the same client port to the same port of the VM, direct or by way of an endpoint, would take the VM's
+// answers. No other client port can be shown without a flow.
 static void clear_way_back(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (p->ip.protocol != IP_PROTO_UDP && !tcp_is_syn(p->ip.tcp_flags))
+	const bool begins = p->ip.protocol == IP_PROTO_UDP || tcp_is_syn(p->ip.tcp_flags);
+	if (!begins && p->ip.protocol == IP_PROTO_TCP)
 		return;
 	const struct flow_entry *old = flow_of_key(a, packet_reply_key(p, d->dip, p->ip.dst_port));
-	if (old != nullptr && flow_entry_is_balanced(old))
+	if (old != nullptr && (flow_entry_is_direct(old) || (begins && flow_entry_is_balanced(old))))
 		(void)opening_displaces(a, d, old, CLAIM_LATEST);
 }
 
@@ -73,10 +68,8 @@ static void clear_way_back(const struct agent *a, const struct packet *p, struct
 static bool remember_client(const struct agent *a, const struct packet *p, struct decision *d,
                             const struct agent_whole *w)
 {
-	const bool is_echo = is_icmp_of_kind(p, ICMP_KIND_ECHO);
-	// A first fragment is a PACKET_FLOW even if no flow can have its protocol.
-	const bool has_key = p->kind == PACKET_FLOW && (packet_has_ports(&p->ip) || ip_protocol_is_any(p->ip.protocol));
-	if (!is_echo && (!has_key || (p->ip.tcp_flags & TCP_RST) != 0))
+	const bool is_echo = packet_is_icmp_of_kind(p, ICMP_KIND_ECHO);
+	if (!is_echo && (!packet_may_have_flow(p) || (p->ip.tcp_flags & TCP_RST) != 0))
 		return false;
 	d->tuple = packet_tuple(p, FLOW_INBOUND);
 	d->tuple.vip = d->tuple.dip = w->dip;
@@ -163,7 +156,7 @@ bool whole_send(const struct agent *a, const struct packet *p, struct decision *
 
 bool whole_send_echo_reply(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (!is_icmp_of_kind(p, ICMP_KIND_ECHO_REPLY))
+	if (!packet_is_icmp_of_kind(p, ICMP_KIND_ECHO_REPLY))
 		return false;
 	struct flow_key key = flow_key_make(p->ip.src, p->ip.dst, 0, packet_icmp(p)->id, p->ip.protocol, FLOW_REPLY);
 	key.remote6 = packet_remote6(p->frame, &p->ip, FLOW_REPLY);

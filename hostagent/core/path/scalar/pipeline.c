@@ -1,6 +1,7 @@
 #include "hostagent/core/path/scalar/pipeline.h"
 
 #include "hostagent/core/path/commit/commit.h"
+#include "hostagent/core/path/commit/direct.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/filter/filter.h"
 #include "hostagent/core/path/ingress/classify.h"
@@ -29,6 +30,7 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 			filter(a, p, &d);
 		}
 		commit(a, io, &d);
+		direct_commit(a, p, &d);
 		if (datagram.entry != nullptr)
 			datagram_keep(a, p, &d, &datagram);
 		if (datagram.entry != nullptr && d.flow != nullptr)

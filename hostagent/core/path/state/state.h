@@ -12,6 +12,7 @@
 #include "hostagent/core/counters.h"
 #include "hostagent/core/duplicates.h"
 #include "hostagent/core/flows/dip_flows.h"
+#include "hostagent/core/flows/direct_table.h"
 #include "hostagent/core/flows/flow_table.h"
 #include "hostagent/core/path/state/fastpath_table.h"
 #include "hostagent/core/path/state/gateway.h"
@@ -117,6 +118,8 @@ struct agent {
 	struct failover failover;
 	struct heard_notices notices;
 	struct self_source self_source;
+	bool has_outside_remotes[AGENT_PORTS_MAX][2]; // by family: `direct` has had a remote beyond `snat.never`
+	struct direct_table direct;
 	struct silent_candidates silent_candidates;
 	struct mono_time chain_flooded_until[TOKEN_SHARES]; // conntrack/chain_limit.h
 	uint32_t replaced_syn_acks[AGENT_REPLACED_SYN_ACKS]; // conntrack/syn_acks.h

@@ -149,15 +149,37 @@ START_TEST(only_a_direct_vip_is_carried_without_a_tunnel)
 	end_with_equal_counters();
 }
 
-START_TEST(snat_is_carried_until_the_vip_no_longer_lists_the_vm)
+static void give_snat(void)
 {
-	begin();
 	for (int i = 0; i < 2; i++) {
 		struct agent_fixture *f = i == 0 ? &plain : &cached;
 		fixture_add_snat(f, NULL);
 		fixture_add_snat6(f, NULL);
 		fixture_lease(f, addr("203.0.113.20"), backend(), 1024, 8, 1);
 	}
+	agent_cache_review(&cached.agent);
+}
+
+START_TEST(a_direct_flow_that_only_the_filters_have_seen_for_minutes_keeps_the_dip_beside_snat)
+{
+	const struct test_frame request = datagram(CLIENT, 4000, VM, 7000);
+	const struct test_frame reply = datagram(VM, 7000, CLIENT, 4000);
+	begin();
+	ck_assert(ends_up_carried(request, false) && ends_up_carried(reply, true));
+	for (uint32_t i = 0; i < DIRECT_SHORT_S + 10; i++) {
+		ck_assert(send_to_both(request, false));
+		pass_second();
+	}
+	give_snat();
+	ck_assert(ends_up_carried(reply, true) && ends_up_carried(request, false));
+	ck_assert_uint_eq(cached.agent.counters.snat_flows, 0);
+	end_without_comparing();
+}
+
+START_TEST(snat_is_carried_until_the_vip_no_longer_lists_the_vm)
+{
+	begin();
+	give_snat();
 	struct test_frame first = datagram(VM, 7000, CLIENT, 4000);
 	ck_assert(send_to_both(first, true) && agent_rig_process(&plain, &first, true));
 	const uint16_t port = be16_to(load16(test_data(&first) + ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES)));
@@ -396,6 +418,7 @@ int main(void)
 		                           no_other_vm_and_not_the_machine_can_send_by_a_vms_permit_or_entry,
 		                           a_floating_ip_and_the_dip_itself_are_carried_in_both_directions,
 		                           only_a_direct_vip_is_carried_without_a_tunnel,
+		                           a_direct_flow_that_only_the_filters_have_seen_for_minutes_keeps_the_dip_beside_snat,
 		                           snat_is_carried_until_the_vip_no_longer_lists_the_vm,
 		                           a_security_group_stops_what_the_filters_have_carried,
 		                           the_end_of_a_tracked_flow_closes_its_entry_under_the_floating_ip,

@@ -432,19 +432,6 @@ START_TEST(without_snat_memory_nothing_leaves_as_it_is)
 END_TEST
 
 // A plain flow of a SNATed DIP that began outside: what came from there is not answered with the DIP's own address.
-START_TEST(a_plain_flow_to_the_outside_does_not_leave_as_it_is)
-{
-	struct agent_fixture f;
-	set_up(&f);
-	struct test_tuple t = { .src = SERVER, .dst = VM2, .src_port = 4000, .dst_port = 8080 };
-	struct test_frame frame = test_tcp(&t, TCP_SYN, NULL, 0);
-	ck_assert_int_eq(fixture_inbound(&f, &frame).verdict, AGENT_TO_VM);
-	expect_outbound(&f, "its answer", 1, vm_tcp(8080, SERVER, 4000, TCP_SYN | TCP_ACK),
-	                TO_VM2 "198.51.100.9:4000 > 10.1.1.12:8080 tcp R seq 1 ack 0 len 0 ttl 64 id 0");
-	fixture_fini(&f);
-}
-END_TEST
-
 // The address of a VM that is gone is another tenant's now, who is in no VIP's list.
 START_TEST(who_gets_the_address_of_another_vm_gets_none_of_its_connections)
 {
@@ -509,5 +496,4 @@ SUITE_MAIN("agent snat paths", who_gets_the_address_of_another_vm_gets_none_of_i
            an_icmp_error_from_outside_is_translated_with_the_packet_inside, an_icmp_error_about_no_flow_is_dropped,
            icmp_errors_about_load_balanced_flows_are_translated_both_ways,
            a_refused_syn_gets_a_rst_and_a_refused_query_an_icmp_error, icmp_answers_to_a_vm_are_limited,
-           a_large_refused_packet_is_cut_in_its_answer, without_snat_memory_nothing_leaves_as_it_is,
-           a_plain_flow_to_the_outside_does_not_leave_as_it_is)
+           a_large_refused_packet_is_cut_in_its_answer, without_snat_memory_nothing_leaves_as_it_is)

@@ -545,6 +545,22 @@ static enum drop_reason send_segment(struct side *s, uint16_t port, uint8_t flag
 	return fixture_outbound(&s->f, s == source ? 0 : PORT_THERE, &frame).reason;
 }
 
+START_TEST(a_direct_connection_from_the_outside_keeps_the_dip_after_a_move)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		const struct test_tuple call = { .src = of(CLIENT), .dst = of(DIP), .src_port = 9000, .dst_port = 22 };
+		struct test_frame frame = test_tcp(&call, TCP_ACK, nullptr, 0);
+		ck_assert_int_eq(fixture_inbound(&source->f, &frame).verdict, AGENT_TO_VM);
+		prepare(PREPARED);
+		first_frame(target);
+		ck_assert_int_eq(send_segment(target, 22, TCP_ACK), DROP_NONE);
+		ck_assert_uint_eq(target->f.agent.counters.outbound_plain_packets, 1);
+		tear_down();
+	}
+}
+END_TEST
+
 START_TEST(no_connection_is_reset_while_its_flow_is_still_to_come)
 {
 	enum { BY_FRAME, BY_MANAGERS, UNPREPARED, WAYS };
@@ -946,6 +962,7 @@ SUITE_MAIN("agent moves", a_copy_ends_unless_it_is_in_the_leases_that_follow_the
            flows_are_copied_ahead_and_the_last_ones_with_the_claim,
            a_call_of_the_vm_to_itself_moves_with_its_other_flows,
            a_direct_connection_of_a_neighbor_is_not_taken_for_one_of_the_vip_after_a_move,
+           a_direct_connection_from_the_outside_keeps_the_dip_after_a_move,
            a_claim_during_the_first_pass_gets_the_rest_at_once, a_copy_does_not_expire_before_its_original_would,
            without_an_answer_the_taker_goes_on_and_repeats_its_claim,
            a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_not,
