@@ -18,6 +18,7 @@ PORT = 9000
 AGENT = "ananta-agent"
 CONNECTIONS = 500
 UDP_FLOWS = 50
+NEW_UDP_FLOWS = 200
 
 
 class Load:
@@ -42,6 +43,7 @@ class SurvivalTest(TrafficTest):
     # Each test has its own port at the backends, because an agent remembers a client's port towards a DIP's port, whatever the VIP was.
     dip_ports = itertools.count(9100)
     has_udp = True
+    fields = {}  # of the VIP's document
 
     # UDP flows of a host that is gone go to other backends, and TCP connections of one that is dead are given up. An agent that is started anew is back in
     # half a second, but not always on a machine with so much to do. So the limit exceeds the clients' patience.
@@ -66,11 +68,11 @@ class SurvivalTest(TrafficTest):
     def use(self, backends):
         """Servers in all backends; the VIP has these, and is announced."""
         self.serve(self.backends)
-        self.apply(*self.endpoints(backends))
+        self.apply(*self.endpoints(backends), **self.fields)
 
     def change(self, backends):
         """The VIP has these DIPs from now on."""
-        self.lab.apply(document(self.vip, *self.endpoints(backends)))
+        self.lab.apply(document(self.vip, *self.endpoints(backends)) | self.fields)
 
     def load(self, connections, udp_flows=0, *more):
         load = Load(self.lab, self.vip, connections, udp_flows, *more)
@@ -119,6 +121,29 @@ class SurvivalTest(TrafficTest):
     def row(self, backend):
         return next(row for row in self.lab.ask("dip", "list") if row["dip"] == dip(backend))
 
+    def histories(self):
+        """Returns the owner histories by protocol. An endpoint has none if all its backends are eligible, and no bucket has an earlier owner."""
+        return {row["protocol"]: row for row in self.lab.ask("vip", "show", self.vip).get("status", {}).get("endpoints", [])}
+
+    def earlier_owners(self, protocol="tcp"):
+        """Returns their DIPs, whether or not their agents have reported."""
+        history = self.histories().get(protocol, {})
+        lists = [history.get("merged", []), history.get("moved", []), *(generation["dips"] for generation in history.get("generations", [])[:-1])]
+        return {owner["dip"] for owners in lists for owner in owners}
+
+    def wait_moved(self, protocol):
+        """Waits until the agents' reports have replaced all earlier generations. Returns the owners that have moved flows."""
+        def moved():
+            history = self.histories()[protocol]
+            assert len(history["generations"]) == 1 and "merged" not in history, history
+            return history["moved"]
+
+        return eventually(moved, f"the agents have reported their moved {protocol} flows")
+
+    def wait_nodes_have_history(self):
+        """Nodes get changes in order, so those that acknowledge a harmless one have the history too."""
+        self.lab.anantactl("vip", "set", self.vip, "idle.tcp_s=9000", "--wait")
+
 
 @lengthy
 @on_each_path
@@ -136,10 +161,13 @@ class Changes(SurvivalTest):
         self.assert_servers_saw_no_harm()
 
     def test_more_changes_than_a_history_has_generations_break_nothing(self):
-        """Both ends are silent meanwhile, so that no pin finds their connections."""
+        """Both ends are silent meanwhile, so that no pin finds their connections. A mux is dead, so the agents' reports end no generation."""
         self.serve(self.backends[:3], "--patience", 600)
         self.apply(*self.endpoints(self.backends[:3]))
         load = self.load(40, 0, "--patience", 600)
+        self.lab.kill(self.muxes[-1])
+        self.lab.wait_announced(self.vip, self.muxes[:-1])
+        eventually(lambda: self.lab.ask("mux", "show", self.muxes[-1])["state"] == "down", "the leader misses the mux")
         for child in (load.child, *self.servers.values()):
             child.send_signal(signal.SIGSTOP)
         for n in range(1, 67):
@@ -247,7 +275,7 @@ class Draining(SurvivalTest):
         self.assertEqual([drain["vip"] for drain in row["drains"]], [None])
         shown = self.lab.ask("vip", "show", self.vip)["status"]
         self.assertEqual([row["dip"] for row in shown["drained"]], [dip(self.backends[0])])
-        self.assertEqual({len(e["generations"]) for e in shown["endpoints"]}, {2})
+        self.assertIn(dip(self.backends[0]), self.earlier_owners())
         self.assert_unbroken(load)
         eventually(lambda: self.row(self.backends[0])["flows"] == 0, "none is left")
         self.lab.anantactl("dip", "undrain", dip(self.backends[0]))
@@ -281,6 +309,78 @@ class Draining(SurvivalTest):
         self.assertIn(dip(self.backends[1]), done.stderr)
         self.wait_newcomers(self.backends[1:2])
         self.wait_in_kernel(self.newcomers)
+
+
+@lengthy
+@on_each_path
+class Lasting(SurvivalTest):
+    """A listed backend stays an earlier owner where it has flows, and for as long as it has them."""
+
+    def restart_mux_and_use_it(self):
+        """The mux has lost its pins, so only the history leads the moved flows to their backends."""
+        self.lab.kill(self.muxes[0])
+        self.lab.wait_announced(self.vip, self.muxes[1:])
+        self.lab.start(self.muxes[0])
+        self.lab.wait_announced(self.vip)
+        self.route_through(self.muxes[0])
+        eventually(lambda: self.lab.counters("mux", self.muxes[0])[counters.MUX_PINS_TAKEN] > 0, "the mux has pins again")
+
+    @elects
+    def test_drain_s_ends_only_the_connections_of_a_drained_backend(self):
+        """The drain comes last. Its end proves that the new leader lets owners expire, and that the others have outlasted drain_s once more."""
+        old, added = self.backends[:2], self.backends[2:5:2]  # each added one has its own host, since an agent delivers any flow that it knows
+        self.fields = {"drain_s": 1}
+        self.serve(old + added, *Load.PATIENT)
+        self.apply(*self.endpoints(old), **self.fields)
+        lasting = self.load(60, 24, *Load.PATIENT, "--await-udp")
+        self.change(old + added)
+        for protocol in ("tcp", "udp"):
+            self.assertEqual({owner["goes"] for owner in self.wait_moved(protocol)}, {None})
+
+        leader = self.lab.leader()
+        self.lab.kill(leader)
+        self.lab.restart(self.path.hosts[old[1]], AGENT)
+        eventually(lambda: self.lab.leader() not in (None, leader), "another manager leads")
+        self.lab.start(leader)
+        eventually(self.lab.is_well, "all nodes follow it")
+        self.restart_mux_and_use_it()
+
+        later = self.load(60, 0, *Load.PATIENT)
+        self.lab.anantactl("dip", "drain", dip(added[0]), "--vip", self.vip)
+        eventually(lambda: dip(added[0]) not in self.earlier_owners(), "the drained backend leaves the history")
+        self.wait_nodes_have_history()
+        outcome = later.end()
+        self.assertEqual((sum(outcome["broken"].values()), {row[1] for row in outcome["first_broken"]}), (later.tcp[added[0]], {added[0]}), outcome)
+
+        self.assertEqual(self.assert_unbroken(lasting)["by_vm"], lasting.tcp)
+        eventually(lambda: not self.earlier_owners(), "the history ends with the connections")
+
+    def test_one_lasting_udp_flow_sends_no_other_bucket_along_the_chain(self):
+        """A backup is listed but has no bucket, so every bucket moves. drain_s has its default, and the flows of the warm-up expire."""
+        def udp_endpoint(backends):
+            return self.endpoints(backends)[1]
+
+        def open_flows():
+            outcome = Load(self.lab, self.vip, 0, NEW_UDP_FLOWS, *Load.PATIENT).end()
+            self.assertEqual(outcome["udp"]["by_vm"].keys() - {old}, {new})
+
+        old, new = self.backends[2], self.backends[4]
+        idle = {"udp_s": 10}
+        self.serve([old, new])
+        self.apply(udp_endpoint([old]), idle=idle)
+        lasting = Load(self.lab, self.vip, 0, 1, *Load.PATIENT, "--await-udp", "--every", 0.02)  # the packets that renew its pin are then a small share
+        changed = udp_endpoint([old, new])
+        changed["dips"][0]["backup"] = True
+        self.put(document(self.vip, changed) | {"idle": idle})
+        eventually(lambda: [(owner["dip"], owner["buckets"]) for owner in self.wait_moved("udp")] == [(dip(old), 1)], "one bucket has an earlier owner")
+        self.wait_nodes_have_history()
+
+        inbound, chained = self.sum_of("host", counters.AGENT_INBOUND), self.sum_of("host", counters.AGENT_CHAIN_FORWARDED)
+        open_flows()
+        eventually(lambda: self.sum_of("host", counters.AGENT_INBOUND) >= inbound + NEW_UDP_FLOWS, "the new flows are counted")
+        self.assertLess(self.sum_of("host", counters.AGENT_CHAIN_FORWARDED) - chained, NEW_UDP_FLOWS / 10)
+        self.wait_in_kernel(open_flows)
+        self.assertEqual(self.assert_unbroken(lasting)["udp"]["by_vm"], {old: 1})
 
 
 @lengthy
