@@ -15,6 +15,7 @@ from kubernetes.case import CLASS, KubernetesTest
 
 NEWEST = max(pathlib.Path(REPOSITORY, "tests/released").glob("*/kubernetes.json"), key=lambda path: [int(part) for part in path.parent.name.split(".")])
 CLUSTER_UID = "CLUSTER-UID"  # stands for the UID of the namespace kube-system, which is in the labels of each VIP
+NEW_DRAIN_S = {30 * 86400: 3600}  # the release's default for TCP, and today's. No annotation of the recording has that value
 
 
 class Released(KubernetesTest):
@@ -55,6 +56,8 @@ class Released(KubernetesTest):
         if os.environ.get("ANANTA_RECORD") == NEWEST.parent.name:
             NEWEST.write_text(json.dumps(now, indent=1) + "\n", encoding="utf-8")
             return
+        for vip in released["vips"]:
+            vip["drain_s"] = NEW_DRAIN_S.get(vip["drain_s"], vip["drain_s"])
         self.maxDiff = None
         self.assertEqual(now["objects"], released["objects"])
         self.assertEqual(now["vips"], released["vips"])

@@ -125,7 +125,7 @@ class Documents(ServiceTest):
         self.wait_reason("web", "InvalidAnnotation", "you may mean ananta.io/drain")
         self.assertEqual(settings(), (20000, 600, 30, 1, "Proxy"))
         self.annotate("web", max_pps=None, drian=None, ip_mode=None, max_nodes=None)
-        self.wait_equal(settings, (None, 30 * 86400, 30, 2, "VIP"))
+        self.wait_equal(settings, (None, 3600, 30, 2, "VIP"))
         self.api.delete("services", "web")
         self.wait_equal(self.vips, [])
 
