@@ -1,5 +1,5 @@
 """Three tenants on a leaf-spine. The VMs of two have the same private addresses, and those of the third are in no network. The lab begins with the last
-release, and is upgraded under traffic. Its members then change over to locators, and its TCP endpoints balance by load and get backups.
+release, and is upgraded under traffic. Its members then change over to locators, and its endpoints get backups. Those of TCP balance by load.
 
     host1   vm1-1 shop .2    vm1-2 bank .2    vm1-3 wiki
     host2   vm2-1 shop .3    vm2-2 bank .3    vm2-3 wiki
@@ -43,6 +43,8 @@ BACKENDS = {tenant: dict(zip(ADDRESSES if tenant in WITH_NETWORKS else map(dip, 
 PATIENCE_S = 120  # under ASan an agent takes long to start, and the longest pause is reported
 PATIENCE = ("--patience", PATIENCE_S, "--every", 2)
 HELD, HELD_UDP, NEW = 40, 10, 12  # on each path
+DRAIN_S = 10  # the held connections outlast it many times over
+LONG_DRAIN_S = 86400  # while a backend is removed, and until the upgrade is finalized, since the last release applies drain_s to all backends
 MAX_VMS = 4  # a lab's host that begins with three has room for five, and a shared uplink takes one
 PROBE_PORT = 7413
 PROBE = {"type": "tcp", "port": PROBE_PORT, "interval_ms": 1000, "timeout_ms": 900, "down": 5}
@@ -72,6 +74,7 @@ class Cloud(Upgrade, unittest.TestCase):
         self.has_stopped_a_leader = True  # so an upgrade hands the leadership over
         self.paths = [path for tenant in TENANTS for path in paths_of(tenant)]
         self.weights = {tenant: dict.fromkeys(BACKENDS[tenant], 1) for tenant in TENANTS}
+        self.drain_s = LONG_DRAIN_S
         self.backups = {}  # by tenant: the address of one backend
         self.probed = {}  # by VM: the server that answers the probes
         self.loads = {}
@@ -173,16 +176,17 @@ class Cloud(Upgrade, unittest.TestCase):
         """A UDP flow leaves a backend whose probe fails, so only the TCP endpoints have probes."""
         dips = [{"dip": address, "port": port, "weight": weight} for address, weight in self.weights[tenant].items()]
         plain = {"name": f"{protocol}-{port}", "protocol": protocol, "port": port, "dips": dips}
-        if protocol == "udp" or not self.has_backups:
+        if not self.has_backups:
             return plain
-        return {**plain, "balance": "load", "probe": PROBE, "dips": [*dips, {"dip": self.backups[tenant], "port": port, "backup": True}]}
+        dips.append({"dip": self.backups[tenant], "port": port, "backup": True})
+        return plain if protocol == "udp" else {**plain, "balance": "load", "probe": PROBE}
 
     def change(self):
         """Applies the weights. Returns whether all muxes and agents have acknowledged them."""
         documents = []
         for tenant in TENANTS:
             endpoints = [self.endpoint(tenant, protocol, port) for protocol, port in (("tcp", PORT), ("udp", PORT), ("tcp", WEB_PORT))]
-            common = {"tenant": tenant, "drain_s": 86400, "endpoints": endpoints}
+            common = {"tenant": tenant, "drain_s": self.drain_s, "endpoints": endpoints}
             if tenant in WITH_NETWORKS:
                 documents += [{**common, "in": "prod", "vip": PUBLIC[tenant], "snat": {"dips": [SUBNETS[0]]}},
                               {**common, "in": "prod", "name": "inner", "private": PRIVATE}]
@@ -284,11 +288,17 @@ class Cloud(Upgrade, unittest.TestCase):
     def restart_an_agent(self):
         self.restart(self.chance.choice(("host1", "host2")))
 
-    def change_the_backends(self):
+    def change_the_backends(self, n_listed=3):
+        self.drain_s = DRAIN_S if n_listed == 3 else LONG_DRAIN_S
         for tenant in TENANTS:
-            self.backups[tenant], *others = self.chance.sample(list(BACKENDS[tenant]), self.chance.choice((2, 3, 3)))
+            self.backups[tenant], *others = self.chance.sample(list(BACKENDS[tenant]), n_listed)
             self.weights[tenant] = {address: self.chance.randint(1, 4) for address in others}
         assert self.change(), "a mux or an agent has not acknowledged the change"
+
+    def remove_and_add_a_backend(self):
+        self.change_the_backends(n_listed=2)
+        self.try_all_paths()
+        self.change_the_backends()
 
     def wait_served_by(self, tenant, addresses):
         wanted = {BACKENDS[tenant][address] for address in addresses}
@@ -373,7 +383,7 @@ def soak(chance, seconds, links="segment"):
                 c.turn_xdp_on()
             c.turn_balancing_and_backups_on()
             steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network,
-                     c.fail_all_backends_but_the_backup, c.fail_a_leaf, c.fail_a_spine, c.fail_a_link]
+                     c.remove_and_add_a_backend, c.fail_all_backends_but_the_backup, c.fail_a_leaf, c.fail_a_spine, c.fail_a_link]
             record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
             c.check_that_features_worked()
             c.end_loads()

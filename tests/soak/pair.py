@@ -99,12 +99,13 @@ class Pair(Servers):
     def drain_a_server(self):
         """The held connections stay, so `--wait` would not return."""
         server = self.choose_victim()
-        server.anantactl("server", "drain", server.name)
-        self.wait_until_served_without(server)
-        self.newcomers.check()
-        self.hold_more()
-        self.ask_held()
-        server.anantactl("server", "undrain", server.name)
+        with self.long_drain():
+            server.anantactl("server", "drain", server.name)
+            self.wait_until_served_without(server)
+            self.newcomers.check()
+            self.hold_more()
+            self.ask_held()
+            server.anantactl("server", "undrain", server.name)
 
     def move_the_vip(self):
         [standby] = self.others(eventually(self.active, "a server stands by"))

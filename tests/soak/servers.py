@@ -1,6 +1,7 @@
 """Three servers with the portable package and production timers. nginx runs on each, and no step stops anything on server3."""
 
 import collections
+import contextlib
 import json
 import pathlib
 import subprocess
@@ -19,6 +20,7 @@ NEW = 100  # connections after each step
 MOST_RECENT = 3  # batches of held connections
 HOST_DEAD_S = 15  # the default of the setting. A shorter outage proves that the muxes have not waited for the leader's verdict
 PATIENCE_S = 30
+DRAIN_S = 10  # the held connections outlast it many times over
 
 
 def count_causes(held):
@@ -43,6 +45,7 @@ class Servers:
         for server in segment.servers[1:]:
             server.join(segment.servers[0])
         self.publish()
+        self.set_drain(DRAIN_S)
         self.wait_until_well()
         self.lasting, self.recent = self.hold(self.n_lasting), []
         self.newcomers = Newcomers(record, PATIENCE_S)
@@ -64,6 +67,17 @@ class Servers:
 
     def change(self, *words):
         self.last.anantactl(*words, "--wait")
+
+    def set_drain(self, seconds):
+        for address in self.addresses:
+            self.change("vip", "set", address, f"drain_s={seconds}", "--yes")
+
+    @contextlib.contextmanager
+    def long_drain(self):
+        """A backend that is removed or drained within this block keeps its connections, however slow the machine is. It must be back at the end."""
+        self.set_drain(3600)
+        yield
+        self.set_drain(DRAIN_S)
 
     def hold(self, n):
         held = self.segment.enter_context(Held(self.clients, self.addresses, n))
@@ -182,14 +196,15 @@ class Servers:
         self.choose_victim().systemctl("restart", *UNITS)
 
     def remove_and_add_a_backend(self):
-        """Connections to a removed backend live for `drain_s` after its removal, and it returns long before that."""
         gone = self.chance.choice(self.segment.servers)
-        for name in VIPS:
-            self.change("vip", "remove-backend", name, gone.name)
-        self.wait_until_served_without(gone)
-        self.ask_held()
-        for name in VIPS:
-            self.change("vip", "add-backend", name, f"{gone.name}:8080", "--weight", str(self.chance.randint(1, 2)))
+        with self.long_drain():
+            for name in VIPS:
+                self.change("vip", "remove-backend", name, gone.name)
+            self.wait_until_served_without(gone)
+            self.hold_more()
+            self.ask_held()
+            for name in VIPS:
+                self.change("vip", "add-backend", name, f"{gone.name}:8080", "--weight", str(self.chance.randint(1, 2)))
 
     def create_and_delete_a_vip(self):
         address = f"192.0.2.{self.chance.randint(241, 254)}"
