@@ -185,6 +185,19 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
             self.assertEqual((outcome["udp"]["changed"], outcome["udp"]["wrong"], outcome["udp"]["stalled"]), (0, 0, 0), f"UDP {what}: {outcome}")
             print(f"  {outcome['finished']} connections {what} are whole, longest gap {outcome['longest_gap_ms']} ms", flush=True)
 
+    def outlast_drain_s(self):
+        """Moves the buckets of connections that began under the last release, and waits until their generations have expired."""
+        names = ("tcp", "udp")
+
+        def are_reported():
+            histories = {row["name"]: row for row in self.run_line(f"vip show {VIP}", self.today)["status"]["endpoints"]}
+            return all(len(histories[name]["generations"]) == 1 and histories[name]["moved"] for name in names)
+
+        weights = " ".join(f"endpoints[{name}].dips[{dip(VMS[1])}].weight=100" for name in names)
+        self.run_line(f"vip set {VIP} drain_s=1 {weights}", self.today)
+        eventually(are_reported, "only the agents' reports keep the earlier owners")
+        self.run_line(f"vip set {VIP} drain_s=2 --wait", self.today)  # the nodes that acknowledge it have that history
+
     # --- features
 
     def use_features(self):
@@ -340,6 +353,7 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
         self.assertEqual(self.run_line("cluster finalize", self.today)["schema"], SCHEMA)
         self.wait_for_all("the site was finalized")
         self.expect_features()
+        self.outlast_drain_s()
         self.end_connections()
 
     def test_muxes_or_agents_may_be_upgraded_first(self):
