@@ -59,3 +59,15 @@ uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const u
 	}
 	return n;
 }
+
+uint32_t unread_reports_count_remapped_direct(uint32_t port_index)
+{
+	SCOPED_FD const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+	struct cache_report report;
+	uint32_t n = 0;
+	if (fd < 0 || !listen_for_answers(fd, port_index))
+		return 0;
+	for (uint64_t i = 0; request_report(fd, (const uint8_t[6]){}, CACHE_RECORD_FORMAT, i, &report); i++)
+		n += (report.traits & CACHE_DIRECT) != 0 && report.remap != 0;
+	return n;
+}

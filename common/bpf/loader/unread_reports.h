@@ -11,3 +11,7 @@
 // Fetches the reports of one format from the filter behind this port, and restores their connections. That filter opens
 // no flows from then on. Returns the number of reports.
 uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6], uint16_t format);
+
+// Returns the number of the machine's own connections whose client port the filters behind this port still change
+// (hostagent/bpf/remaps.h). No agent may be running.
+uint32_t unread_reports_count_remapped_direct(uint32_t port_index);
