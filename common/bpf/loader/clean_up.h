@@ -16,7 +16,7 @@
 	}
 
 // Runs --clean-up: removes a stopped program's filters, veths and routes, and restores its uplink if that was not
-// shared.
+// shared. An agent's filters stay until the last direct connection whose client port they change has ended.
 // The configuration file at `path` names that uplink. The file may be missing or broken, and `path` may be NULL.
 // Refuses while the program runs. Returns the exit status.
 int clean_up(const char *program, enum node_role role, const char *path);
