@@ -7,6 +7,8 @@
 
 #include <stdint.h>
 
+#include "common/model/vip.h"
+
 enum backend_flaw {
 	FLAW_DRAINED = 1 << 0,
 	FLAW_UNHEALTHY = 1 << 1,
@@ -44,6 +46,14 @@ enum backend_rank {
 static inline uint32_t backend_backup_flaw(uint32_t flaws, bool is_needed)
 {
 	return flaws == 0 && is_needed ? 0 : FLAW_BACKUP;
+}
+
+// Returns true if the endpoint's clients lose something when their new packets or connections go to another backend. Its
+// backends therefore keep their rank while only their agent is away.
+static inline bool backend_has_sessions(const struct vip_config *vip, const struct endpoint *e)
+{
+	constexpr uint8_t tcp = 6;
+	return e->protocol != tcp || e->affinity != AFFINITY_NONE || vip->stays_at_holder;
 }
 
 // Returns the first rank that tolerates all of these flaws.

@@ -58,7 +58,6 @@ static inline bool agent_takes(const struct shared_addr *addr)
 }
 
 #define FORWARDING_NS 60000000000ull // how long a machine counts as one that forwards
-#define AWAY_NS 600000000ull // a worker renews the deadline at least twice in this time
 
 // Notes that the machine forwards a delivered TCP packet to another machine. Large frames are then punted for
 // FORWARDING_NS, because they stay marked as a tunnel after decapsulation. The machine's own stack and its virtual
@@ -79,13 +78,6 @@ static __always_inline bool may_be_forwarded(void)
 {
 	const struct cache_head *head = find_head();
 	return head == nullptr || head->forwards_until_ns > coarse_now_ns();
-}
-
-// Returns true if no worker has renewed the cache's deadline within the last AWAY_NS.
-static __always_inline bool is_agent_away(void)
-{
-	const struct cache_head *head = find_head();
-	return head != nullptr && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_DEADLINE_US * 1000ull;
 }
 
 // Removes the outer header, and gives the packet the entry's address as its destination, and these ports.
@@ -208,7 +200,7 @@ static __always_inline __u32 decap_by_port(struct __sk_buff *skb, struct packet 
 		return PUNT_LARGE_FRAME;
 	if (e == nullptr)
 		return PUNT_NO_ENTRY;
-	if (must_wait(info))
+	if (awaits_worker(info))
 		return PUNT_ORDER;
 	const struct shared_tuple t = tuple_by_entry(e, p);
 	if (!flow_at(search_records(hash_tuple(&t)), &f))
@@ -249,7 +241,7 @@ static __always_inline __be16 mark_of(const union ip_start *outer, const struct 
 }
 
 // Returns the reason why the worker must see this outer header, or PUNT_NONE. The agent would report a detour, and pass
-// on a sign of congestion. While it is away, the muxes avoid it, and a detour may be the only way to its connections.
+// on a sign of congestion. While it is away, it renews no pin, and a detour may be the only way to its flows.
 static __always_inline enum punt_reason check_tunnel(const union ip_start *outer, const struct packet *p,
                                                      const struct flow_info *info)
 {
@@ -260,9 +252,7 @@ static __always_inline enum punt_reason check_tunnel(const union ip_start *outer
 		return total_of(outer, p) == needed_bytes ? PUNT_NONE : PUNT_HEADER;
 	if (total_of(outer, p) < needed_bytes) // the names of a chain follow the packet
 		return PUNT_HEADER;
-	if (p->protocol != IPPROTO_TCP || (info->flags & TCP_SYN) != 0)
-		return PUNT_DETOUR;
-	if (!is_agent_away())
+	if ((info->flags & TCP_SYN) != 0 || !is_agent_away())
 		return PUNT_DETOUR;
 	return PUNT_NONE;
 }

@@ -3,6 +3,7 @@
 #include "common/bpf/lib/neighbors.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/bpf/aliases.h"
+#include "hostagent/bpf/echo.h"
 #include "hostagent/bpf/opening.h"
 #include "hostagent/bpf/reports.h"
 #include "hostagent/bpf/vm_neighbors.h"
@@ -200,7 +201,9 @@ int ananta_ingress(struct __sk_buff *skb)
 	const union finding found = decap_by_cache(skb);
 	if (found.outcome == PUNT_NONE || found.outcome == CARRIED_SPECIAL)
 		return deliver_cached(skb, found);
-	const int verdict = steer_received(skb, found.outcome);
+	int verdict = found.outcome == PUNT_NO_ENTRY ? echo_probe(skb) : NOT_OURS;
+	if (verdict == NOT_OURS)
+		verdict = steer_received(skb, found.outcome);
 	return verdict == MAY_CLASH ? receive_direct(skb) : verdict;
 }
 

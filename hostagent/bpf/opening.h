@@ -15,6 +15,8 @@ static __always_inline enum punt_reason check_opening(const struct cache_entry *
 		return PUNT_NEW_FLOW;
 	if (encap_is_marked(mark, ENCAP_STAND_IN))
 		return PUNT_OTHER_OWNER;
+	if (chain_is_detour(bpf_htons(mark))) // the flow may be at an owner that has not been asked yet
+		return PUNT_DETOUR;
 	if (is_on_punt_list(p))
 		return PUNT_CLIENT;
 	if (is_own_call(p) || agent_takes(&p->src))

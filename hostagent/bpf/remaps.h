@@ -2,7 +2,7 @@
 // would have one tuple. So the machine sees the second one with another client port: that flow is *remapped*.
 //
 // A record has the tuple that the machine sees, and its `remap` leads back to the client's own port. Only the filters
-// know of that, so it needs no worker. A remapped flow gets no permit, so a port's entry never carries it.
+// know of that, so it needs no worker. A remapped flow gets no permit, so it has entries of its own.
 #pragma once
 
 #include "common/bpf/lib/addresses.h"

@@ -31,7 +31,7 @@ static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, str
 	const enum punt_reason reason = check_carrying(skb, info, mss, e->reply_mtu, events);
 	if (reason != PUNT_NONE)
 		return reason;
-	if (must_wait(info))
+	if (awaits_worker(info))
 		return PUNT_ORDER;
 	if (p->protocol != IPPROTO_TCP && events != 0) {
 		f.record->completed_us = program_now_us();

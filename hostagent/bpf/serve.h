@@ -9,6 +9,22 @@
 
 enum { MSS_OPTION = 0x0204 }; // the option's kind and length
 
+#define AWAY_NS 600000000ull // a worker renews the deadline at least twice in this time
+
+// Returns true if no worker has renewed the cache's deadline within the last AWAY_NS.
+static __always_inline bool is_agent_away(void)
+{
+	const struct cache_head *head = find_head();
+	return head != nullptr && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_DEADLINE_US * 1000ull;
+}
+
+// Returns true if a packet must follow an earlier one of its flow through the worker. An absent worker would hold the
+// flow up for as long as it is away.
+static __always_inline bool awaits_worker(const struct flow_info *info)
+{
+	return must_wait(info) && !is_agent_away();
+}
+
 static __always_inline void translate_by(struct __sk_buff *skb, struct packet *p, const uint64_t *addr, __u32 ports,
                                          bool is_src)
 {
@@ -42,15 +58,16 @@ static __always_inline bool clamp_mss(struct __sk_buff *skb, const struct packet
 }
 
 // Returns the reason why a flow's own entry cannot carry this packet, or PUNT_NONE. The packets that begin and end a
-// connection change its state, so such an entry never carries them.
+// connection change its state, so the worker gets them. While it is away, a connection can still end, and its flow
+// then expires.
 static __always_inline enum punt_reason check_steady(const struct __sk_buff *skb, const struct cache_entry *e,
                                                      const struct flow_info *info)
 {
-	if ((info->flags & (TCP_SYN | TCP_FIN | TCP_RST)) != 0)
+	if ((info->flags & (TCP_SYN | TCP_FIN | TCP_RST)) != 0 && ((info->flags & TCP_SYN) != 0 || !is_agent_away()))
 		return PUNT_FLOW_STATE;
 	if (!fits(skb, info, e->mtu))
 		return PUNT_TOO_BIG;
-	if (must_wait(info))
+	if (awaits_worker(info))
 		return PUNT_ORDER;
 	return PUNT_NONE;
 }

@@ -26,6 +26,7 @@ struct note {
 	bool is_rated; // n_packets has been read. A copy that the running sweep has made only seems to be quiet
 	bool is_closed;
 	bool is_volatile;
+	bool outlasts_silence;
 	bool is_of_address;
 	bool has_packets; // the worker has seen packets since the last sweep
 	uint16_t n_quiet_sweeps; // since the last packet, or since it was closed
@@ -289,10 +290,11 @@ static void prepare_dry_runs(struct flow_cache *c)
 
 // ---- The life of an entry ----
 
+// An empty cache has no sweeps, so it expires at once. The filters would otherwise take the worker for absent.
 static void renew_deadline(const struct flow_cache *c)
 {
 	const uint64_t until_ns = (c->now.us + CACHE_DEADLINE_US) * 1000 - c->memory.control->monotonic_offset_ns;
-	__atomic_store_n(&c->memory.head->until_ns, until_ns, __ATOMIC_RELAXED);
+	__atomic_store_n(&c->memory.head->until_ns, c->totals.n_used != 0 ? until_ns : 0, __ATOMIC_RELAXED);
 }
 
 static uint16_t owner_of(const struct flow_cache *c, const uint64_t vip[2])
@@ -338,6 +340,7 @@ static bool open_entry(struct flow_cache *c, const struct cache_dry_run *t, bool
 	for_each_block(c, &t->entry, cache_arena_hold);
 	c->notes[place] =
 		(struct note){ .counters = counters, .cookie = t->cookie, .is_volatile = t->is_volatile, .owner = owner };
+	c->notes[place].outlasts_silence = t->outlasts_silence;
 	c->notes[place].is_of_address = cache_key_is_address(&t->entry.key);
 	c->used[place / 64] |= 1ull << place % 64;
 	c->n_owned[owner]++;
@@ -606,6 +609,18 @@ struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n
 	return p;
 }
 
+void flow_cache_open_now(struct flow_cache *c, const struct cache_key *key)
+{
+	const uint64_t hash = hash_of(c, key);
+	const struct heat *heat = &c->heat[heat_slot_of(hash)];
+	const bool was_refused = heat->tag == heat_tag_of(hash) && heat->n < 0;
+	if (was_refused || find_place(c, hash, key) != NO_PLACE)
+		return;
+	if (c->totals.n_used == 0)
+		prepare_dry_runs(c);
+	try_new_key(c, key);
+}
+
 // Scans reach all VIPs, so their entries leave the last eighth of the table to the ports in use.
 void flow_cache_on_stray(struct flow_cache *c, const struct cache_key *key)
 {
@@ -699,8 +714,11 @@ static void sweep_entry(struct flow_cache *c, uint32_t place)
 	}
 	n->n_packets = 0;
 	n->has_packets = false;
-	n->n_quiet_sweeps = is_busy ? 0 : n->n_quiet_sweeps + 1;
-	if (n->n_quiet_sweeps >= (n->is_of_address ? ADDRESS_IDLE_SWEEPS : IDLE_SWEEPS))
+	if (is_busy)
+		n->n_quiet_sweeps = 0;
+	else if (n->n_quiet_sweeps < IDLE_SWEEPS)
+		n->n_quiet_sweeps++;
+	if (n->n_quiet_sweeps >= (n->is_of_address ? ADDRESS_IDLE_SWEEPS : IDLE_SWEEPS) && !n->outlasts_silence)
 		close_entry(c, place);
 	else if (is_busy && n->is_volatile)
 		revalidate_entry(c, place);

@@ -56,6 +56,7 @@ struct cache_dry_run {
 	struct cache_arena *arena;
 	bool lacks_slots; // the program sets this if it refuses because the arena is full
 	bool is_volatile; // the result can change without a review, so each sweep with packets revalidates the entry
+	bool outlasts_silence; // CACHE_IDLE_US does not close the entry, so the program must
 	bool wants_counters; // the filters count in the entry's `counters`
 };
 
@@ -103,6 +104,9 @@ struct punt {
 // Classifies a punted frame that the worker is about to process, and lets it count towards opening or closing an entry.
 // If the frame has a punt sequence number, this puts a MAC address back in its place.
 struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
+
+// Opens the entry of a flow without waiting for CACHE_HOT_PACKETS, unless it has one or was refused lately.
+void flow_cache_open_now(struct flow_cache *c, const struct cache_key *key);
 
 // Lets a mux's packet count towards opening the address entry for its destination and protocol.
 void flow_cache_on_stray(struct flow_cache *c, const struct cache_key *key);

@@ -30,6 +30,19 @@ int record_table_find(const struct record_table *t, const struct shared_tuple *t
 	return NO_RECORD;
 }
 
+uint16_t record_table_find_port(const struct record_table *t, const struct shared_tuple *tuple)
+{
+	struct shared_tuple seen = *tuple;
+	for (uint32_t remap = 0; remap <= RECORD_REMAPS; remap++) {
+		seen.remote_port = record_remap_port(tuple->remote_port, remap);
+		const int place = record_table_find(t, &seen);
+		const struct shared_record *r = place != NO_RECORD ? record_table_at(t, (uint32_t)place) : nullptr;
+		if (r != nullptr && !r->is_direct && r->remap == remap)
+			return seen.remote_port;
+	}
+	return tuple->remote_port;
+}
+
 void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended)
 {
 	const int place = record_table_find(t, tuple);

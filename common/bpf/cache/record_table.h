@@ -36,6 +36,10 @@ static inline struct shared_record *record_table_at(const struct record_table *t
 // Returns the place of this tuple's record, or NO_RECORD.
 int record_table_find(const struct record_table *t, const struct shared_tuple *tuple);
 
+// Returns the client port with which the machine sees a delivered flow. That is the tuple's own port, unless the
+// filters have remapped the flow (hostagent/bpf/remaps.h).
+uint16_t record_table_find_port(const struct record_table *t, const struct shared_tuple *tuple);
+
 // Revokes the permit of this tuple's flow, so that its next packet is punted to the worker. If the flow `has_ended`,
 // its client may also open another one. Neither applies to another flow with the same tuple: a direct one, a remapped
 // one, or a newer one that the worker has not read yet.

@@ -75,6 +75,14 @@ void avoidance_on_report(struct avoidance *a, const struct store *store, const s
 		a->reports_expire_us = r->until_us[fact];
 }
 
+// Returns true if the DIP's filters forward, while its agent is away or has only just returned.
+static bool lacks_only_agent(const struct avoidance *a, const struct ip_addr *dip)
+{
+	const struct avoided_dip *avoided = keyed_array_lookup(&a->avoided.dips, dip);
+	return avoided != nullptr && avoided->reach[REACH_FOR_SESSIONS] == REACH_WHOLE;
+}
+
+// An absent agent cannot repeat its reports, so the last ones hold.
 static void expire_reports(struct avoidance *a, struct mono_time now)
 {
 	a->reports_expire_us = UINT64_MAX;
@@ -82,6 +90,8 @@ static void expire_reports(struct avoidance *a, struct mono_time now)
 		struct backend_report *r = keyed_array_at(&a->avoided.reports, i);
 		const struct backend_key key = r->key;
 		for (uint64_t *until = r->until_us; until < r->until_us + BACKEND_FACTS; until++) {
+			if (*until != 0 && *until <= now.us && lacks_only_agent(a, &key.dip))
+				*until = now.us + AVOIDANCE_HEALTH_US;
 			if (*until != 0 && *until <= now.us && keyed_array_put(&a->due_vips, &key.vip) != nullptr)
 				*until = 0;
 			if (*until != 0 && *until < a->reports_expire_us)
@@ -105,14 +115,14 @@ uint32_t avoidance_count_reports(const struct avoidance *a, enum backend_fact fa
 // ---- hosts ----
 
 // Notes that a path to the host is lost. A host that is already lost stays lost, even if a leader comes or goes, which
-// changes the waits.
+// changes the waits. The loss concerns the first `n_kinds` kinds of reach.
 static void note_loss(struct avoidance *a, const char *name, uint32_t family, uint64_t for_us,
-                      const uint64_t waits_us[REACH_KINDS], struct mono_time now)
+                      const uint64_t waits_us[REACH_KINDS], uint32_t n_kinds, struct mono_time now)
 {
 	struct avoided_host *h = keyed_array_lookup(&a->hosts, name);
 	if (h == nullptr && for_us >= waits_us[REACH_FOR_TCP] && a->hosts.n < AVOIDANCE_HOSTS_MAX)
 		h = keyed_array_put(&a->hosts, name);
-	for (uint32_t kind = 0; h != nullptr && kind < REACH_KINDS; kind++)
+	for (uint32_t kind = 0; h != nullptr && kind < n_kinds; kind++)
 		if (for_us >= waits_us[kind] || h->reach[family][kind] != REACH_WHOLE)
 			h->lost_us[family][kind] = now.us;
 }
@@ -121,16 +131,18 @@ static void note_losses(struct avoidance *a, struct path_probes *paths, uint64_t
 {
 	const uint64_t waits_us[] = { [REACH_FOR_TCP] = gone_us / 3,
 		                          [REACH_FOR_OTHERS] = gone_us + (a->avoided.has_leader ? AVOIDANCE_RESTART_US : 0),
-		                          [REACH_FOR_RESETS] = AVOIDANCE_GIVE_UP_US };
+		                          [REACH_FOR_RESETS] = AVOIDANCE_GIVE_UP_US,
+		                          [REACH_FOR_SESSIONS] = gone_us / 3 };
 	paths->has_lost = false;
 	for (uint32_t i = 0; i < paths->hosts.n; i++) {
 		const struct probed_host *h = keyed_array_at(&paths->hosts, i);
 		for (uint32_t family = 0; family < PATH_FAMILIES; family++) {
 			const struct path *x = &h->paths[family];
-			if (x->n_missed < PATH_PROBES_MISSED)
-				continue;
-			paths->has_lost = true;
-			note_loss(a, h->name, family, now.us - x->missed_since_us, waits_us, now);
+			if (x->away_since_us != 0)
+				note_loss(a, h->name, family, now.us - x->away_since_us, waits_us, REACH_FOR_TCP + 1, now);
+			if (x->n_missed >= PATH_PROBES_MISSED)
+				note_loss(a, h->name, family, now.us - x->missed_since_us, waits_us, REACH_KINDS, now);
+			paths->has_lost |= x->away_since_us != 0 || x->n_missed >= PATH_PROBES_MISSED;
 		}
 	}
 }
@@ -166,7 +178,8 @@ static void update_hosts(struct avoidance *a, struct mono_time now)
 		bool is_whole = true;
 		for (uint32_t k = 0; k < PATH_FAMILIES * REACH_KINDS; k++) {
 			uint8_t *reach = &h->reach[k / REACH_KINDS][k % REACH_KINDS];
-			const bool is_awaited = k % REACH_KINDS == REACH_FOR_TCP && h->awaited_us[k / REACH_KINDS] == now.us;
+			const bool is_of_tcp = k % REACH_KINDS == REACH_FOR_TCP || k % REACH_KINDS == REACH_FOR_SESSIONS;
+			const bool is_awaited = is_of_tcp && h->awaited_us[k / REACH_KINDS] == now.us;
 			const enum reach next =
 				is_awaited ? REACH_LOST : reach_at(h->lost_us[k / REACH_KINDS][k % REACH_KINDS], now);
 			a->is_stale |= *reach != next;

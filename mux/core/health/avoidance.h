@@ -8,6 +8,7 @@
 //              and with a leader AVOIDANCE_RESTART_US more, since the leader knows whether the agent is restarting.
 //              For resets AVOIDANCE_GIVE_UP_US. If the setting is 0, the mux avoids no host.
 //
+// A host whose filters echo the probes is lost only for TCP endpoints without sessions (backend_has_sessions).
 // Among a few servers, a new mux also keeps TCP away from those that have not answered its first probe within a step.
 // Nothing is saved. A new process finds everything out again within a second.
 // Memory: AVOIDANCE_HOSTS_MAX hosts and their DIPs, and at most one report for each DIP of each endpoint.

@@ -2,7 +2,7 @@
 // the uplink: a ring for each direction, with one writer and one reader.
 //
 // A third ring carries what hosts report about their backends (avoidance.h).
-// What finds a ring full is lost, as a packet may be. Memory: 48 KB each. Threads: one writes, one reads.
+// What finds a ring full is lost, as a packet may be. Memory: 56 KB each. Threads: one writes, one reads.
 #pragma once
 
 #include <stdatomic.h>
@@ -37,6 +37,7 @@ struct path_note {
 			uint8_t kind; // enum pin_kind
 		} backend;
 	};
+	bool is_echo; // of an answer: the host's filters have returned the probe, so `next` and `load` say nothing
 };
 
 struct path_notes {

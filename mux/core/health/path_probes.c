@@ -459,7 +459,8 @@ static struct path_note probe_of(const struct path_probes *p, const struct path 
 		                       .stamp_us = x->sent_us,
 		                       .cookie = number | (uint32_t)x->kind << COOKIE_KIND_SHIFT,
 		                       .is_full = x->kind == KIND_FULL,
-		                       .asks_pins = x->answered_us == 0 || x->n_missed >= PATH_PROBES_MISSED,
+		                       .asks_pins =
+		                           x->answered_us == 0 || x->away_since_us != 0 || x->n_missed >= PATH_PROBES_MISSED,
 		                       .asks_reports = path_probes_are_few(p) };
 }
 
@@ -527,9 +528,28 @@ static void note_not_sent(struct path_probes *p, struct probed_host *h, uint32_t
 	}
 	if (x->is_new && !awaits_range(p, h))
 		schedule_report(p, h); // the leader may have applied a range to a host that the mux did not know then
+	x->away_since_us = 0;
 	x->n_lost = x->n_missed = 0;
 	set_state(p, h, x, PATH_UNKNOWN, true);
 	due_of(p, h)[family] = step_of(now) + PATH_PROBES_USED_US / PATH_PROBES_STEP_US;
+}
+
+// Takes over what the agent says in an answer, or notes from an echo that the agent is away. Its return must then be
+// noticed soon, so the path counts as used.
+static void note_answerer(struct path_probes *p, struct path *x, const struct path_note *answer)
+{
+	if (answer->is_echo) {
+		if (x->away_since_us == 0)
+			x->away_since_us = x->n_missed > 0 ? x->missed_since_us : answer->stamp_us;
+		x->is_used = true;
+		p->has_lost = true;
+		return;
+	}
+	x->away_since_us = 0;
+	x->is_used = answer->load != x->load;
+	x->load = answer->load;
+	x->next = answer->next;
+	x->answered_us = answer->stamp_us;
 }
 
 void path_probes_on_answer(struct path_probes *p, const struct path_note *answer, struct mono_time now)
@@ -557,10 +577,7 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 	    answer->stamp_us <= x->answered_us || answer->stamp_us + LATE_US < now.us)
 		return;
 	p->counters.answered++;
-	x->is_used = answer->load != x->load;
-	x->load = answer->load;
-	x->next = answer->next;
-	x->answered_us = answer->stamp_us;
+	note_answerer(p, x, answer);
 	x->awaits = x->awaits && answer->stamp_us != x->sent_us;
 	x->n_lost = 0;
 	if (kind != KIND_HOST)

@@ -54,6 +54,7 @@ struct path {
 	uint64_t sent_us; // stamp of the last probe; 0: there was none
 	uint64_t answered_us; // likewise, that was answered
 	uint64_t missed_since_us; // likewise, the first of n_missed
+	uint64_t away_since_us; // likewise, the first that the agent has left to its filters' echo; 0: the agent answers
 	uint32_t load;
 	struct path_loss loss;
 	struct source_test sources;
@@ -111,7 +112,7 @@ struct path_probes {
 	bool has_loss_changed; // some path's verdict; the caller clears it
 	bool tests_sources; // see path_probes_test_sources
 	bool have_sources_changed; // the verdict of some source test; the caller clears it
-	bool has_lost; // some path may have PATH_PROBES_MISSED; likewise
+	bool has_lost; // some path may have PATH_PROBES_MISSED, or an absent agent; likewise
 	struct token_bucket usual;
 	struct token_bucket urgent;
 	struct path_probes_counters counters;
@@ -165,6 +166,7 @@ const struct probed_host *path_probes_lookup(const struct path_probes *p, const 
 
 // Handles a host's signed answer to a probe. Ignores one that is late, repeated or from another host. An answer without
 // an address means that the mux itself could not send the probe, and makes the path's state unknown.
+// An echo counts as an answer for the path, but shows that the host's agent is away.
 void path_probes_on_answer(struct path_probes *p, const struct path_note *answer, struct mono_time now);
 
 // Probes a host afresh for the leader, whatever is known already, and schedules a report of the outcome. Reports

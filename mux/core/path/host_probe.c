@@ -79,12 +79,43 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 	return ETH_BYTES + overhead + n_bytes;
 }
 
+static enum drop_reason pass_answer(struct mux_worker *w, const struct path_note *note)
+{
+	return w->path_answers != nullptr && path_notes_put(w->path_answers, note) ? DROP_NONE : DROP_PATH_PROBE_LIMITED;
+}
+
+// Takes one of this mux's own probes, which a host's filters have sent back (hostagent/bpf/echo.h). The mux has signed
+// it with that host's key.
+static enum drop_reason take_echo(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
+                                  const struct parsed *p, const struct path_probe *probe)
+{
+	const struct mux_settings *s = &w->settings;
+	const struct ip4_header *ip4 = (const struct ip4_header *)(frame + p->l3_off);
+	const struct pin_addr own = p->is_ip6 ? pin_addr_from_ip6(s->address6) : pin_addr_from_ip4(s->address);
+	const struct pin_addr host = p->is_ip6 ? pin_addr_from_ip6(parsed_src6(frame, p)) : pin_addr_from_ip4(ip4->src);
+	struct cluster_key key;
+	if (!pin_addr_equal(&probe->sender, &own))
+		return DROP_PATH_PROBE_MALFORMED;
+	if (pin_senders_lookup(t->pin_senders, p->src) == PIN_SENDER_NONE ||
+	    !speakers_find_key(&t->speakers, cluster_keys_lookup(&t->keys, probe->key_id), &host, &key) ||
+	    !path_ping_is_authentic(frame, p, probe, cluster_key_own_bytes(&key)))
+		return DROP_PATH_PROBE_FORGED;
+	if (probe->cookie == ROLE_NOTICE_COOKIE)
+		return DROP_NONE;
+	const struct path_note note = {
+		.addr = host, .stamp_us = probe->stamp_us, .cookie = probe->cookie, .is_echo = true
+	};
+	return pass_answer(w, &note);
+}
+
 enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                                         const struct parsed *p)
 {
 	struct path_probe answer;
-	if (!path_probe_read(frame, p, t->cluster_id, &answer) || answer.kind != PATH_ANSWER)
+	if (!path_probe_read(frame, p, t->cluster_id, &answer))
 		return DROP_PATH_PROBE_MALFORMED;
+	if (answer.kind == PATH_PROBE)
+		return take_echo(w, t, frame, p, &answer);
 	struct cluster_key key;
 	if (pin_senders_lookup(t->pin_senders, p->src) == PIN_SENDER_NONE ||
 	    !speakers_find_key(&t->speakers, cluster_keys_lookup(&t->keys, answer.key_id), &answer.sender, &key) ||
@@ -97,7 +128,7 @@ enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_t
 		                            .stamp_us = answer.stamp_us,
 		                            .cookie = answer.cookie,
 		                            .load = answer.load };
-	return w->path_answers != nullptr && path_notes_put(w->path_answers, &note) ? DROP_NONE : DROP_PATH_PROBE_LIMITED;
+	return pass_answer(w, &note);
 }
 
 // Returns true if the IP header at `quoted` is the outer one of a tunnel from this mux.

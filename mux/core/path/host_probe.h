@@ -19,7 +19,7 @@ uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6);
 uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *probe,
                           uint8_t *frame);
 
-// Verifies a host's answer to a probe, and passes it to the control thread. `p` is the parsed frame, which is UDP from
+// Verifies a host's answer to a probe, or its echo, and passes it to the control thread. `p` is the parsed frame, which is UDP from
 // and to PATH_PORT. Returns DROP_NONE, or else DROP_PATH_PROBE_MALFORMED, DROP_PATH_PROBE_FORGED or
 // DROP_PATH_PROBE_LIMITED.
 enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,

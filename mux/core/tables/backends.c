@@ -140,6 +140,13 @@ static bool is_down(const struct endpoint_view *v, const struct backend *b, bool
 	return is_refusing || vip_history_is_withdrawn(v->vip) || (b->has_returned && has_probe);
 }
 
+static uint32_t choose_reach_kind(const struct stand_in_source *from)
+{
+	if (from->config->protocol != IP_PROTO_TCP)
+		return REACH_FOR_OTHERS;
+	return backend_has_sessions(from->vip, from->config) ? REACH_FOR_SESSIONS : REACH_FOR_TCP;
+}
+
 struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *dip)
 {
 	const struct stand_in_source *from = v->from;
@@ -163,7 +170,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	uint32_t flaws = 0;
 	if (avoided != nullptr && !leader_has_seen_return(v, dip, b.is_present)) {
 		const enum reach lasting_reach = b.is_decided_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
-		b.reach = avoided->reach[from->config->protocol == IP_PROTO_TCP ? REACH_FOR_TCP : REACH_FOR_OTHERS];
+		b.reach = avoided->reach[choose_reach_kind(from)];
 		b.has_returned = lasting_reach == REACH_RETURNING;
 		b.is_given_up = b.reach == REACH_LOST && avoided->reach[REACH_FOR_RESETS] == REACH_LOST;
 		flaws = (b.reach == REACH_LOST ? FLAW_GONE : 0) | (lasting_reach == REACH_LOST ? FLAW_LOST : 0);

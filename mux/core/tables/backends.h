@@ -13,7 +13,8 @@ enum reach { REACH_WHOLE, REACH_RETURNING, REACH_LOST };
 
 // A datagram that goes to a stand-in moves its flow for good, so other protocols wait longer than TCP.
 // The wait is longest before a mux lets another server reset a host's connections.
-enum { REACH_FOR_TCP, REACH_FOR_OTHERS, REACH_FOR_RESETS, REACH_KINDS };
+// Only REACH_FOR_TCP needs the agent. The others need only the host's filters, and REACH_FOR_SESSIONS waits as TCP does.
+enum { REACH_FOR_TCP, REACH_FOR_OTHERS, REACH_FOR_RESETS, REACH_FOR_SESSIONS, REACH_KINDS };
 
 struct avoided_dip {
 	struct ip_addr dip;

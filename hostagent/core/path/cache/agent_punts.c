@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/core/path/cache/record_sync.h"
+#include "hostagent/core/path/cache/special_flows.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
@@ -132,8 +133,10 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
 	return flow_cache_refine_by_flow(a->cache, p->reason, &p->key);
 }
 
-// Returns the reason for a noted punt. Sets *meter only for a VIP's traffic at a port that the filters reach.
-static enum punt_reason classify_note(struct agent *a, const struct punt_note *note, uint16_t *meter)
+// Returns the reason for a noted punt. Sets *meter only for a VIP's traffic at a port that the filters reach, and
+// *ret_flow if the packet has a flow there.
+static enum punt_reason classify_note(struct agent *a, const struct punt_note *note, uint16_t *meter,
+                                      const struct flow_entry **ret_flow)
 {
 	const struct punt *p = &note->punt;
 	const struct capture_ends *packet = capture_inner(&p->headers);
@@ -156,6 +159,7 @@ static enum punt_reason classify_note(struct agent *a, const struct punt_note *n
 		a->punts->meter_of_reply = *meter;
 	else if (!reach_has_dip(a, dip))
 		return PUNT_VM;
+	*ret_flow = flow;
 	return refine_reason(a, note, packet, flow);
 }
 
@@ -166,7 +170,10 @@ void agent_punts_flush(struct agent *a)
 	struct agent_punts *punts = a->punts;
 	for (const struct punt_note *note = punts->notes; note < punts->notes + punts->n_notes; note++) {
 		uint16_t meter = METER_NONE;
-		const enum punt_reason reason = classify_note(a, note, &meter);
+		const struct flow_entry *flow = nullptr;
+		const enum punt_reason reason = classify_note(a, note, &meter, &flow);
+		if (flow != nullptr)
+			special_flows_on_punt(a, flow);
 		counter_add(&punts->total.packets[reason], note->n_packets);
 		punts->of_meters[meter].packets[reason] += note->n_packets;
 	}

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/cache/special_flows.h"
 
 #include "common/packet/ethernet.h"
+#include "hostagent/core/flows/delivered.h"
 #include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/conntrack/flows.h"
@@ -157,6 +158,33 @@ static void fill_cookie(struct agent *a, const struct decision *d, struct cache_
 	}
 }
 
+// Returns true if the backend sees a VIP's client with another port, which the worker or the filters have chosen.
+// A flow's first datagram has no record yet, so only a record with its tuple makes the search worth its cost.
+static bool has_changed_port(const struct agent *a, const struct flow_entry *flow)
+{
+	if (!flow_entry_is_balanced(flow))
+		return false;
+	if (flow_entry_has_shown_port(flow))
+		return true;
+	if (!agent_config_is_machine(a->config, flow->dip))
+		return false;
+	const struct shared_tuple tuple = flow_delivered_tuple(&a->flows, flow);
+	if (flow_entry_state(flow) == FLOW_UDP_IN && record_table_find(a->records, &tuple) == NO_RECORD)
+		return false;
+	return record_table_find_port(a->records, &tuple) != tuple.remote_port;
+}
+
+void special_flows_on_punt(struct agent *a, const struct flow_entry *flow)
+{
+	if (!flow_entry_is_steady(flow, FLOW_INBOUND, 0) || !has_changed_port(a, flow))
+		return;
+	const enum cache_action last = flow_entry_is_steady(flow, FLOW_REPLY, 0) ? CACHE_REPLY : CACHE_UNWRAP;
+	for (enum cache_action action = CACHE_UNWRAP; action <= last; action++) {
+		const struct cache_key key = agent_flow_cache_key(a, flow, action);
+		flow_cache_open_now(a->cache, &key);
+	}
+}
+
 // The dry run puts a packet from the middle of the flow through the stages that only decide.
 enum punt_reason special_flows_decide(struct agent *a, struct cache_dry_run *t)
 {
@@ -180,6 +208,7 @@ enum punt_reason special_flows_decide(struct agent *a, struct cache_dry_run *t)
 	fill_cookie(a, &d, &t->cookie);
 	e->mtu = is_reply ? a->uplink_mtu : reach_mtu(a, t->cookie.port);
 	e->traits |= d.flow == nullptr ? CACHE_IS_STATELESS : 0;
+	t->outlasts_silence = d.flow != nullptr && has_changed_port(a, d.flow);
 	t->is_volatile = d.by != BY_FLOW; // another flow may begin with the same tuple at the VM
 	return PUNT_NONE;
 }

@@ -94,18 +94,12 @@ static bool is_shown(const struct agent *a, const struct connections_request *r,
 // Returns the client's port after the filters' remap (hostagent/bpf/remaps.h), which only the flow's record knows.
 static uint16_t find_remapped_port(const struct agent *a, const struct listed_connection *c)
 {
-	const be16 port = be16_from(c->remote_at_vm.port);
-	struct shared_tuple t = { .local_port = be16_from(c->dip.port), .protocol = c->protocol };
+	struct shared_tuple t = { .local_port = be16_from(c->dip.port),
+		                      .remote_port = be16_from(c->remote_at_vm.port),
+		                      .protocol = c->protocol };
 	memcpy(&t.local, c->as_is ? &c->vip.addr : &c->dip.addr, sizeof t.local);
 	memcpy(&t.remote, &c->remote.addr, sizeof t.remote);
-	for (uint32_t remap = 0; remap <= RECORD_REMAPS; remap++) {
-		t.remote_port = record_remap_port(port, remap);
-		const int place = record_table_find(a->records, &t);
-		const struct shared_record *r = place != NO_RECORD ? record_table_at(a->records, (uint32_t)place) : nullptr;
-		if (r != nullptr && !r->is_direct && r->remap == remap)
-			return be16_to(t.remote_port);
-	}
-	return c->remote_at_vm.port;
+	return be16_to(record_table_find_port(a->records, &t));
 }
 
 // network/self_source.h has the rule for a machine's call to itself.

@@ -127,6 +127,18 @@ static void leave_packets_with_worker(void)
 	ck_assert_int_eq(send_row(&(struct row){ .n_bytes = MTU + 1, .is_reply = true }), PUNT_TOO_BIG);
 }
 
+static void stop_worker_with_packets(void)
+{
+	leave_packets_with_worker();
+	stop_worker();
+}
+
+static void stop_worker_with_datagram_flow(void)
+{
+	ck_assert_int_eq(send_row(&(struct row){ .is_udp = true }), PUNT_NONE);
+	stop_worker();
+}
+
 static void change_config(void)
 {
 	flow_cache_review(rig.cache);
@@ -208,6 +220,9 @@ static const struct row rows[] = {
 	{ "a detour during a restart", PUNT_NONE, ESTABLISHED, stop_worker, .mark = CHAIN_MARK },
 	{ "a SYN's detour during a restart", PUNT_DETOUR, NO_FLOW, stop_worker, .flags = TCP_SYN, .mark = CHAIN_MARK },
 	{ "a datagram's detour during a restart", PUNT_DETOUR, NO_FLOW, stop_worker, .is_udp = true, .mark = CHAIN_MARK },
+	{ "a known datagram's detour during a restart", PUNT_NONE, NO_FLOW, stop_worker_with_datagram_flow, .is_udp = true,
+	  .mark = CHAIN_MARK },
+	{ "a special flow's SYN during a restart", PUNT_FLOW_STATE, OWN_ENTRIES, stop_worker, .flags = TCP_SYN },
 };
 
 static const struct row rows_of_both_directions[] = {
@@ -219,6 +234,9 @@ static const struct row rows_of_both_directions[] = {
 	{ "long segments", PUNT_TOO_BIG, ESTABLISHED, .n_bytes = 1900, .gso_size = MTU },
 	{ "behind a punt", PUNT_ORDER, ESTABLISHED, .prepare = leave_packets_with_worker },
 	{ "a special flow behind a punt", PUNT_ORDER, OWN_ENTRIES, .prepare = leave_packets_with_worker },
+	{ "behind a punt to an absent worker", PUNT_NONE, ESTABLISHED, .prepare = stop_worker_with_packets },
+	{ "a special flow behind such a punt", PUNT_NONE, OWN_ENTRIES, .prepare = stop_worker_with_packets },
+	{ "a special flow's FIN during a restart", PUNT_NONE, OWN_ENTRIES, stop_worker, .flags = TCP_FIN | TCP_ACK },
 	{ "after a change elsewhere", PUNT_NONE, ESTABLISHED, .prepare = change_config },
 	{ "after a change of its port", PUNT_FLOW_STATE, ESTABLISHED, .prepare = drain_machine },
 	{ "a special flow after a change", PUNT_NONE, OWN_ENTRIES, .prepare = change_config },

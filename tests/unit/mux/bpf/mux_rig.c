@@ -55,7 +55,7 @@ void mux_rig_add_vip(struct fixture *f, const char *vip, const char *dip)
 void mux_rig_avoid(struct ip_addr dip)
 {
 	struct avoided_dip *a = keyed_array_put(&avoided.dips, &dip);
-	a->reach[REACH_FOR_TCP] = a->reach[REACH_FOR_OTHERS] = REACH_LOST;
+	a->reach[REACH_FOR_TCP] = a->reach[REACH_FOR_OTHERS] = a->reach[REACH_FOR_SESSIONS] = REACH_LOST;
 }
 
 void mux_rig_add_random_site(struct fixture *f, unsigned *seed)

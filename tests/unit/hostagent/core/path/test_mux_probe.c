@@ -320,12 +320,42 @@ START_TEST(a_mux_takes_signed_answers_of_hosts_only)
 			memmove(test_data(&other) + ETH_BYTES, test_data(&other) + ETH_BYTES + ENCAP_BYTES, n);
 			memcpy(test_data(&other) + ETH_BYTES + 16, &mux.settings.address, 4);
 			const struct agent_packet q = { .frame = test_data(&other), .len = n };
-			ck_assert_int_eq(give_to_mux(&q), DROP_PATH_PROBE_MALFORMED);
+			ck_assert_int_eq(give_to_mux(&q), DROP_PATH_PROBE_FORGED);
 		}
 	}
 	end();
 }
 END_TEST
+
+// Gives the mux its own probe back from this address, as a host's filters do.
+static enum drop_reason echo_from(const char *host, bool is_ip6, const struct path_note *probe, uint8_t damage)
+{
+	struct test_frame frame = sent(probe);
+	uint8_t *message = test_data(&frame) + frame.len - PATH_MESSAGE_BYTES;
+	const struct test_tuple t = { is_ip6 ? fixture_ip6(host) : host, is_ip6 ? fixture_ip6(MUX) : MUX, PATH_PORT,
+		                          .dst_port = PATH_PORT };
+	message[PATH_MESSAGE_BYTES - 1] ^= damage;
+	struct test_frame echo = test_udp(&t, message, PATH_MESSAGE_BYTES);
+	return give_to_mux(&(struct agent_packet){ .frame = test_data(&echo), .len = echo.len });
+}
+
+START_TEST(a_mux_takes_the_echo_of_its_own_probe_from_a_host)
+{
+	begin();
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct path_note probe = { .addr = addr_of("10.0.0.21", is_ip6), .stamp_us = 5, .cookie = 7 };
+		struct path_note answer;
+		ck_assert_int_eq(echo_from("10.0.0.21", is_ip6, &probe, 0), DROP_NONE);
+		ck_assert(path_notes_take(&answers, &answer) && answer.is_echo && pin_addr_equal(&answer.addr, &probe.addr));
+		ck_assert(answer.stamp_us == 5 && answer.cookie == 7);
+		ck_assert_int_eq(echo_from("10.0.0.21", is_ip6, &probe, 1), DROP_PATH_PROBE_FORGED);
+		ck_assert_int_eq(echo_from("198.51.100.7", is_ip6, &probe, 0), DROP_PATH_PROBE_FORGED);
+		probe.cookie = ROLE_NOTICE_COOKIE;
+		ck_assert_int_eq(echo_from("10.0.0.21", is_ip6, &probe, 0), DROP_NONE);
+		ck_assert(!path_notes_take(&answers, &answer));
+	}
+	end();
+}
 
 START_TEST(a_mux_without_a_way_sends_no_probe)
 {
@@ -384,4 +414,5 @@ SUITE_MAIN("mux_probe", signed_role_notices_reach_the_control_thread_as_long_as_
            a_probe_does_not_reach_the_kernel_before_the_first_configuration, only_signed_probes_of_muxes_are_answered,
            the_last_of_the_most_muxes_is_answered_and_all_their_sources_are_accepted,
            a_mux_that_loses_its_probes_is_sent_to_a_dip_with_a_route, a_tenants_packet_with_these_ports_is_no_probe,
-           a_mux_takes_signed_answers_of_hosts_only, a_mux_without_a_way_sends_no_probe)
+           a_mux_takes_signed_answers_of_hosts_only, a_mux_takes_the_echo_of_its_own_probe_from_a_host,
+           a_mux_without_a_way_sends_no_probe)

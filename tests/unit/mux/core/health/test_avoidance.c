@@ -24,6 +24,7 @@ static struct world {
 	struct avoidance avoidance;
 	struct mono_time now;
 	const char *lost; // the letters of the hosts that do not answer
+	const char *away; // the letters of the hosts whose filters echo the probes
 	const char *failing; // the letters of the DIPs whose agents keep reporting a failed probe
 	const char *serving; // and of those whose agents keep reporting that they serve
 	bool loses_all;
@@ -63,7 +64,8 @@ static void step(void)
 	w.now = mono_add_us(w.now, PATH_PROBES_STEP_US);
 	const uint32_t n = path_probes_step(&w.paths, w.now, notes, PATH_NOTES_MAX);
 	for (uint32_t i = 0; i < n; i++) {
-		const struct path_note answer = { .addr = notes[i].addr, .stamp_us = w.now.us, .cookie = notes[i].cookie };
+		struct path_note answer = { .addr = notes[i].addr, .stamp_us = w.now.us, .cookie = notes[i].cookie };
+		answer.is_echo = w.away != nullptr && strchr(w.away, 'a' + notes[i].addr.bytes[15] - 1) != nullptr;
 		if (w.loses_all || memchr(w.lost, 'a' + notes[i].addr.bytes[15] - 1, strlen(w.lost)) != NULL)
 			continue;
 		w.n_asks += notes[i].asks_pins;
@@ -182,6 +184,73 @@ static void report(enum pin_kind kind, char letter, uint16_t port)
 		                     .kind = (uint8_t)kind };
 	struct test_frame frame = fixture_pin_frame(w.mux, "10.0.1.1", MUX_NOW_REAL_US + ++w.stamp_us, &pin, 1);
 	ck_assert_int_eq(fixture_send(w.mux, &frame).reason, DROP_NONE);
+}
+
+// ---- absent agents ----
+
+// The agent of hostb hangs, and its filters need 0.6 s to notice.
+static void lose_agent(void)
+{
+	w.lost = "b";
+	pass_ms(600);
+	w.lost = "";
+	w.away = "b";
+}
+
+static void assert_receivers_for_ms(const char *expected, uint32_t ms)
+{
+	for (uint32_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
+		pass_ms(100);
+		ck_assert_str_eq(receivers(), expected);
+	}
+}
+
+START_TEST(sessions_stay_while_only_the_agent_is_away_and_leave_a_lost_machine_as_soon_as_ever)
+{
+	for (int i = 0; i < 4; i++) {
+		const bool is_udp = i < 2;
+		begin_with(is_udp ? IP_PROTO_UDP : IP_PROTO_TCP, nullptr);
+		struct vip_config *vip = test_letters_vip(VIP, "a b c");
+		vip->endpoints[0].protocol = w.protocol;
+		vip->endpoints[0].affinity = is_udp ? AFFINITY_NONE : AFFINITY_CLIENT;
+		fixture_put_vip(w.mux, vip);
+		w.has_leader = i % 2 != 0;
+		lose_agent();
+		assert_receivers_for_ms("abc", 20000);
+		w.away = "";
+		assert_receivers_for_ms("abc", 3000);
+		lose_agent();
+		pass_ms(3000);
+		w.lost = "b";
+		pass_ms(!is_udp ? 1500 : w.has_leader ? 5700 : 2700);
+		ck_assert_str_eq(receivers(), "ac");
+		end();
+	}
+}
+
+START_TEST(an_absent_agent_gets_no_new_connections_but_its_host_counts_as_reached)
+{
+	begin();
+	lose_agent();
+	pass_ms(900);
+	assert_receivers_for_ms("ac", 5000);
+	ck_assert_int_eq(path_probes_lookup(&w.paths, "hostb")->paths[PATH_IP4].state, PATH_REACHED);
+	w.away = "";
+	pass_ms(3000);
+	ck_assert_str_eq(receivers(), "abc");
+	end();
+}
+
+START_TEST(the_last_report_of_an_absent_agent_holds_until_it_is_back)
+{
+	begin_with(IP_PROTO_UDP, nullptr);
+	report(PIN_FAILING, 'b', 0);
+	lose_agent();
+	assert_receivers_for_ms("ac", 10000);
+	w.away = "";
+	pass_ms(7000);
+	ck_assert_str_eq(receivers(), "abc");
+	end();
 }
 
 // ---- lost hosts ----
@@ -1173,6 +1242,9 @@ SUITE_MAIN("avoidance", whatever_a_leader_has_recorded_the_reports_decide_which_
            a_lost_host_gets_no_new_connections_after_one_and_a_half_seconds_whenever_it_fails,
            only_its_buckets_move_and_they_go_where_the_next_generation_sends_them,
            a_host_that_returns_is_asked_for_its_pins_and_waits_two_seconds,
+           sessions_stay_while_only_the_agent_is_away_and_leave_a_lost_machine_as_soon_as_ever,
+           an_absent_agent_gets_no_new_connections_but_its_host_counts_as_reached,
+           the_last_report_of_an_absent_agent_holds_until_it_is_back,
            with_a_leader_it_gets_connections_at_once_while_agents_still_search,
            a_mux_that_reaches_nobody_sends_where_it_did_and_takes_the_first_that_returns,
            udp_waits_as_long_as_an_agent_may_take_to_restart, a_new_flow_does_not_ask_an_earlier_owner_that_is_lost,
