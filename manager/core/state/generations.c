@@ -102,6 +102,15 @@ static bool is_left_to_muxes(const struct store *store, const struct vip_config 
 	return !replays_before(store, SCHEMA_NAMES) && dip_info_is_machine(store_lookup_dip(store, dip));
 }
 
+// The filters of a shared uplink forward without their agent, but cannot pass a new flow on. So a host that the muxes
+// still reach keeps its buckets if the endpoint has sessions.
+static bool is_left_to_filters(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
+                               const struct store_mark *gone)
+{
+	const struct node_info *host = store_lookup_host(store, gone->key.name);
+	return store->schema >= SCHEMA_EXPLICIT && backend_has_sessions(vip, e) && host != NULL && host->is_shared;
+}
+
 static void look_at_dips(const struct store *store, const struct vip_config *config, const struct endpoint *e,
                          struct verdict_work *w)
 {
@@ -121,7 +130,7 @@ static void look_at_dips(const struct store *store, const struct vip_config *con
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);
 		if (gone != NULL && gone->info.silence >= HOST_SILENT)
 			w->dips[i] |= FLAW_GONE | FLAW_LOST;
-		else if (gone != NULL && !is_left_to_muxes(store, config, dip))
+		else if (gone != NULL && !is_left_to_muxes(store, config, dip) && !is_left_to_filters(store, config, e, gone))
 			w->dips[i] |= FLAW_GONE;
 		if (gone != NULL && (is_revoked(store, dip) || store_mark_is_awaited(gone)))
 			w->dips[i] |= FLAW_GONE | FLAW_REVOKED;

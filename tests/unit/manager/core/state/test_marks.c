@@ -1,6 +1,7 @@
 // Marks of health, of hosts and of muxes: what may be marked, who is eligible then, what vanishes with what, and the events.
 #include "tests/support/suite.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -122,6 +123,36 @@ static const char *present_text(void)
 	if (e != NULL && e->is_refusing)
 		(void)text_format(buf + strlen(buf), sizeof buf - strlen(buf), " !");
 	return buf;
+}
+
+START_TEST(a_shared_uplink_that_muxes_reach_keeps_the_buckets_of_an_endpoint_with_sessions)
+{
+	static const struct {
+		unsigned schema;
+		const char *host_option;
+		const char *endpoint_option;
+		unsigned silence;
+		const char *present;
+	} rows[] = {
+		{ 17, "shared=1", "affinity=1", HOST_REACHED, "11 12 13" },
+		{ 17, "shared=1", "affinity=1", HOST_SILENT, "11 12" },
+		{ 17, "shared=1", "", HOST_REACHED, "11 12" },
+		{ 17, "", "affinity=1", HOST_REACHED, "11 12" },
+		{ 16, "shared=1", "affinity=1", HOST_REACHED, "11 12" },
+	};
+	for (size_t i = 0; i < countof(rows); i++) {
+		char command[256];
+		begin();
+		state.store.schema = rows[i].schema;
+		text_format(command, sizeof command,
+		            "host host2 10.0.0.22 %s ; vip 203.0.113.10 shop web tcp 80 %s 10.1.1.11:1 10.1.1.12:1 10.1.2.13:1",
+		            rows[i].host_option, rows[i].endpoint_option);
+		must_apply(&state, command);
+		text_format(command, sizeof command, "gone host2 silence=%u", rows[i].silence);
+		must_apply(&state, command);
+		ck_assert_str_eq(present_text(), rows[i].present);
+		end();
+	}
 }
 
 // What happened in the last command: "what object, what object".
@@ -705,8 +736,9 @@ START_TEST(short_memory_is_reported_and_never_crashes)
 }
 END_TEST
 
-SUITE_MAIN("marks", an_endpoint_without_dips_refuses_and_keeps_its_connections,
-           only_dips_that_can_answer_get_new_connections, events_of_vips_count_their_parts_from_schema_12_on,
+SUITE_MAIN("marks", a_shared_uplink_that_muxes_reach_keeps_the_buckets_of_an_endpoint_with_sessions,
+           an_endpoint_without_dips_refuses_and_keeps_its_connections, only_dips_that_can_answer_get_new_connections,
+           events_of_vips_count_their_parts_from_schema_12_on,
            settings_that_earlier_managers_do_not_know_are_named_from_a_schema_on,
            the_port_of_a_vm_is_marked_from_a_schema_on_while_it_is_attached,
            marks_that_make_no_sense_are_refused_and_change_nothing,
