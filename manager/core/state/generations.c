@@ -10,6 +10,7 @@
 #include "common/model/replay/old_schemas.h"
 #include "common/model/schema.h"
 #include "manager/core/state/merged_owners.h"
+#include "common/model/stored_causes.h"
 #include "manager/core/state/slow_start.h"
 
 // ---- lists of generations ----
@@ -80,10 +81,13 @@ struct verdict_work {
 	uint16_t dips[LIMIT_DIPS_PER_ENDPOINT]; // the flaws of each DIP of the endpoint
 };
 
-static bool is_unhealthy(const struct store *store, struct object_key *key, const struct ip_addr *dip)
+static uint16_t find_health_flaw(const struct store *store, struct object_key *key, const struct ip_addr *dip)
 {
 	key->addr = *dip;
-	return store_lookup_mark(store, key) != NULL;
+	const struct store_mark *mark = store_lookup_mark(store, key);
+	if (mark == nullptr)
+		return 0;
+	return cause_probe_is_awaited(mark->info.cause) ? FLAW_UNPROVEN : FLAW_UNHEALTHY;
 }
 
 static bool is_revoked(const struct store *store, const struct ip_addr *addr)
@@ -125,8 +129,8 @@ static void look_at_dips(const struct store *store, const struct vip_config *con
 		if (w->dips[i] != 0 &&
 		    (replays_before(store, SCHEMA_NAMES) || !dip_info_is_machine(store_lookup_dip(store, dip))))
 			w->dips[i] |= FLAW_NO_RESORT;
-		if (has_unhealthy && is_unhealthy(store, &key, dip))
-			w->dips[i] |= FLAW_UNHEALTHY;
+		if (has_unhealthy)
+			w->dips[i] |= find_health_flaw(store, &key, dip);
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);
 		if (gone != NULL && gone->info.silence >= HOST_SILENT)
 			w->dips[i] |= FLAW_GONE | FLAW_LOST;
@@ -151,6 +155,21 @@ static uint16_t count_dips(const struct verdict_work *w, uint32_t n_dips, uint16
 	return n;
 }
 
+// A DIP that awaits its first probe ranks like one that fails. But where no probe has failed, the endpoint is not down:
+// such DIPs then serve if there are no others, and backups among them come last.
+static void rank_unproven(const struct endpoint *e, struct verdict_work *w)
+{
+	bool has_primary = false;
+	bool has_failing = false;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		has_primary |= w->dips[i] == FLAW_UNPROVEN && !e->dips[i].is_backup;
+		has_failing |= w->dips[i] == FLAW_UNHEALTHY;
+	}
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		if ((w->dips[i] & FLAW_UNPROVEN) != 0 && (has_failing || (has_primary && e->dips[i].is_backup)))
+			w->dips[i] |= FLAW_UNHEALTHY;
+}
+
 // Adds FLAW_BACKUP where it belongs. Returns the number of backups that are eligible and needed.
 static uint16_t rank_backups(const struct endpoint *e, struct verdict_work *w)
 {
@@ -172,6 +191,7 @@ static void judge(const struct store *store, const struct vip_config *vip, const
                   struct verdict_work *w)
 {
 	look_at_dips(store, vip, e, w);
+	rank_unproven(e, w);
 	const uint16_t n_serving_backups = rank_backups(e, w);
 	w->best = RANK_NONE;
 	for (uint32_t i = 0; i < e->n_dips && w->best != RANK_USUAL; i++)
@@ -181,11 +201,11 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 	w->verdict = (struct endpoint_verdict){
 		.state = state,
 		.n_dips = (uint16_t)e->n_dips,
-		.n_fit = count_dips(w, e->n_dips, 0, UINT16_MAX),
+		.n_fit = count_dips(w, e->n_dips, 0, (uint16_t)~FLAW_UNPROVEN),
 		.n_serving_backups = n_serving_backups,
-		.n_idle_backups = count_dips(w, e->n_dips, FLAW_BACKUP, (uint16_t)~FLAW_BACKUP),
+		.n_idle_backups = count_dips(w, e->n_dips, FLAW_BACKUP, (uint16_t) ~(FLAW_BACKUP | FLAW_UNPROVEN)),
 		.n_drained = count_dips(w, e->n_dips, FLAW_DRAINED, 0),
-		.n_unhealthy = count_dips(w, e->n_dips, FLAW_UNHEALTHY, FLAW_DRAINED),
+		.n_unhealthy = count_dips(w, e->n_dips, FLAW_UNHEALTHY, FLAW_DRAINED | FLAW_UNPROVEN),
 		.n_gone = count_dips(w, e->n_dips, FLAW_GONE, FLAW_DRAINED),
 		.n_detached = count_dips(w, e->n_dips, FLAW_DETACHED, 0),
 		.n_closed = count_dips(w, e->n_dips, FLAW_CLOSED, 0),
