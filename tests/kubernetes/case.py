@@ -124,7 +124,7 @@ class KubernetesTest(unittest.TestCase):
         cluster, name = of or self.cluster, f"controller{len(self.programs)}"
         fields = without_none({"managers": [f"{ADDRESS}:7400"], "tls": cluster.tls, "tenant": cluster.name, "cluster": cluster.name, "pool": "public",
                                "kubeconfig": cluster.write_kubeconfig(name, token=cluster.controller_token), "namespace": SYSTEM,
-                               "listen": f"127.0.0.1:{9700 + len(self.programs)}", **fields})
+                               "listen": f"127.0.0.1:{9700 + len(self.programs)}", "proxy_delay_ms": 0, **fields})
         config = self.directory / f"{name}.json"
         config.write_text(json.dumps(fields), encoding="utf-8")
         controller = self._start(Controller(self.lab, NODE, config, fields.get("listen")))

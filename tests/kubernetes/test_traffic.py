@@ -157,6 +157,21 @@ class FirstAnswer(KubernetesTest):
         began = self.apply("node-port-without-ananta", type="NodePort", loadBalancerClass=None)
         self.print_first_answer(began, self.nodes[0].address, self.api.get("services", "node-port-without-ananta")["spec"]["ports"][0]["nodePort"])
 
+    def test_an_address_answers_from_the_moment_that_it_is_published(self):
+        self.min_sync_s = 1
+        self.start_controller(proxy_delay_ms=5000)  # the default is too short for a busy machine
+        node = self.add_node("server1")
+        self.add_pod("a", node)
+        self.add_service("web")
+        vip, = self.addresses("web")
+
+        def keeps_the_vip():
+            self.assertEqual(self.ask(vip).pod, "a")
+            return self.vip(vip)["endpoints"][0].get("as_is")
+
+        self.assertEqual(self.ask(vip).pod, "a")
+        eventually(keeps_the_vip, "the node gets the packets for the address")
+
     def test_a_service_answers_after_kubectl_apply_with_a_min_sync_period_of_100_ms(self):
         self.measure_all(0.1)
 

@@ -75,6 +75,7 @@ controller:
     lease: { name: text, duration_s: number }
     listen: text
     max_nodes: number
+    proxy_delay_ms: number
     proxy_health_port: number
     resync_s: number
     rebuilt: flag

@@ -155,6 +155,7 @@ int kube_config_read(json_t *root, struct kube_config *ret_config, struct error 
 	read_listen(&r, &c);
 	read_mapping(&r, &c);
 	c.resync_s = read_number(&r, "resync_s", 1, 86400, 60);
+	c.proxy_delay_ms = read_number(&r, "proxy_delay_ms", 0, 600000, 1500);
 	json_reader_bool_or(&r, "rebuilt", &c.is_rebuilt);
 	TRY(json_reader_finish(&r));
 	*ret_config = TAKE(c);

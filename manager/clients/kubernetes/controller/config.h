@@ -21,6 +21,7 @@ struct kube_config {
 	char lease[NAME_BYTES];
 	uint32_t lease_s;
 	uint32_t resync_s;
+	uint32_t proxy_delay_ms;
 	char class[KUBE_NAME_BYTES];
 	char node_selector[KUBE_SELECTOR_BYTES]; // "": all Nodes
 	bool is_default_class;

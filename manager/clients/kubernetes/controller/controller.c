@@ -252,7 +252,8 @@ static int start_parts(struct controller *c, struct error *err)
 		                                   .class = config->class,
 		                                   .is_default_class = config->is_default_class,
 		                                   .is_rebuilt = config->is_rebuilt,
-		                                   .relist_us = config->resync_s * 1000000ULL };
+		                                   .relist_us = config->resync_s * 1000000ULL,
+		                                   .proxy_delay_us = config->proxy_delay_ms * 1000ULL };
 	if (kube_sync_create(&sync, &x->sync) != 0 || kube_view_init(&c->view, x) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const struct kube_identity_config identity = { .client = x->client,

@@ -56,6 +56,7 @@ struct kube_member {
 	uint32_t n_slices;
 	struct ip_addr addrs[KUBE_FAMILIES]; // those that its status has, or is about to get; all 0: none
 	uint64_t port_edit; // orders the edits that added a port to a Service; 0: none was seen
+	bool awaits_proxy; // kube-proxy may still lack the rules for its address
 	bool is_guest; // it has left the group, and stays on its VIP only until it has another
 	struct kube_outcome outcome; // kube_map writes it
 };

@@ -129,18 +129,38 @@ static struct probe probe_of(const struct kube_draft *d, const struct kube_claim
 	return p;
 }
 
+// kube-proxy makes the rules for an address only after the status has published it. So a new port uses its node port
+// until then. The endpoint's name records that, for the next controller too.
+#define NEW_PORT_SUFFIX "-new"
+
+static bool is_new_port(const struct endpoint *present)
+{
+	if (present == nullptr)
+		return true;
+	const char *suffix = strrchr(present->name, '-');
+	return suffix != nullptr && strcmp(suffix, NEW_PORT_SUFFIX) == 0;
+}
+
+// A Service that asks for the delivery VIP may have its node ports closed.
+static bool starts_at_node_port(const struct kube_draft *d, const struct kube_claim *c, const struct endpoint *present)
+{
+	if (!c->member->awaits_proxy || c->port->node_port == 0 || !is_new_port(present))
+		return false;
+	return kube_options_choose(d, c->member->service, KUBE_OPTION_DELIVERY) == KUBE_DELIVERY_DEFAULT;
+}
+
 // Packets that keep the VIP need no open node port. But a VM's security groups may open nothing else, and a port that
 // works on its node port has no reason to change.
 static bool keeps_vip(const struct kube_draft *d, const struct kube_claim *c, const struct endpoint *present)
 {
 	const struct kube_service *s = c->member->service;
-	const bool is_in_force = present == nullptr || present->as_is;
+	const bool is_in_force = is_new_port(present) || present->as_is;
 	if (c->port->node_port == 0)
 		return true;
 	// kube-proxy has rules for the address only while the status has it in the mode VIP.
 	if (c->member->outcome.is_proxy || (s->n_ingress > 0 && s->ingress[0].is_proxy))
 		return false;
-	if (s->options.is_unclear[KUBE_OPTION_DELIVERY] && present != nullptr)
+	if (s->options.is_unclear[KUBE_OPTION_DELIVERY] && !is_new_port(present))
 		return present->as_is;
 	const uint64_t delivery = kube_options_choose(d, s, KUBE_OPTION_DELIVERY);
 	if (delivery == KUBE_DELIVERY_DEFAULT)
@@ -208,8 +228,11 @@ int kube_ports_add(struct kube_draft *d)
 		struct endpoint *e = &d->vip->endpoints[d->vip->n_endpoints++];
 		e->protocol = c->port->protocol;
 		e->port = c->port->port;
-		text_format(e->name, sizeof e->name, "%s-%u", protocol_name(e->protocol), e->port);
-		e->as_is = keeps_vip(d, c, present);
+		const bool wants_vip = keeps_vip(d, c, present);
+		const bool is_starting = wants_vip && starts_at_node_port(d, c, present);
+		text_format(e->name, sizeof e->name, "%s-%u%s", protocol_name(e->protocol), e->port,
+		            is_starting ? NEW_PORT_SUFFIX : "");
+		e->as_is = wants_vip && !is_starting;
 		e->affinity = s->has_affinity ? AFFINITY_CLIENT : AFFINITY_NONE;
 		e->probe = probe_of(d, c, e->as_is);
 		if (s->is_restricted && restrict_sources(d, c->member, count_room(d, c, n_free_rules), e) != 0)

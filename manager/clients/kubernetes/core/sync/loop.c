@@ -37,6 +37,7 @@ void kube_sync_destroy(struct kube_sync *s)
 		sync_group_remove(s, paged_array_at(&s->groups, s->groups.n - 1));
 	paged_array_fini(&s->groups);
 	paged_array_fini(&s->retries.running);
+	paged_array_fini(&s->proxy_delays.running);
 	object_index_fini(&s->holders);
 	sync_requests_clear(&s->sent);
 	sync_writes_fini(s);
@@ -246,6 +247,16 @@ static struct sync_group *next_dirty(const struct kube_sync *s)
 	return l != nullptr ? SYNC_OWNER(l, struct sync_group, stage) : nullptr;
 }
 
+static void advance_proxy_delay(struct kube_sync *s, struct sync_entry *e)
+{
+	const struct mono_time due = mono_add_us(s->now, s->config.proxy_delay_us);
+	if (e->is_delay_new)
+		sync_has_memory(s, sync_timer_start(&s->proxy_delays, &e->proxy_delay, due) == 0);
+	else
+		sync_group_wake(s, e->group, true);
+	e->is_delay_new = false;
+}
+
 int kube_sync_step(struct kube_sync *s, struct mono_time now)
 {
 	s->now = now;
@@ -255,6 +266,8 @@ int kube_sync_step(struct kube_sync *s, struct mono_time now)
 		sync_group_retry(s, SYNC_OWNER(t, struct sync_group, retry));
 	for (struct sync_timer *t; (t = sync_timers_take(&s->pauses, now)) != nullptr;)
 		sync_group_wake(s, SYNC_OWNER(t, struct sync_entry, pause)->group, false);
+	for (struct sync_timer *t; (t = sync_timers_take(&s->proxy_delays, now)) != nullptr;)
+		advance_proxy_delay(s, SYNC_OWNER(t, struct sync_entry, proxy_delay));
 	sync_notices_step(s);
 	struct sync_group *g;
 	for (uint32_t i = 0; i < GROUPS_PER_STEP && sync_is_active(s) && (g = next_dirty(s)) != nullptr; i++)
@@ -282,8 +295,10 @@ struct mono_time kube_sync_due(const struct kube_sync *s)
 	if (s->is_broken || (sync_is_active(s) && (!sync_may_act(s) || next_dirty(s) != nullptr)))
 		return s->now;
 	// A list or request that is already due waits for the caller, and needs no timer.
-	const uint64_t times_us[] = { sync_timers_due_us(&s->retries), sync_timers_due_us(&s->pauses),
+	const uint64_t times_us[] = { sync_timers_due_us(&s->retries),
+		                          sync_timers_due_us(&s->pauses),
 		                          sync_timers_due_us(&s->notices),
+		                          sync_timers_due_us(&s->proxy_delays),
 		                          mono_is_before(s->now, s->list_due) ? s->list_due.us : UINT64_MAX,
 		                          mono_is_before(s->now, s->requests_due) ? s->requests_due.us : UINT64_MAX };
 	uint64_t due_us = UINT64_MAX;
@@ -296,7 +311,7 @@ struct mono_time kube_sync_due(const struct kube_sync *s)
 
 static uint32_t count_pending(const struct kube_sync *s)
 {
-	uint32_t n = s->unchecked.n + s->unwritten.n + s->writes.n + s->pauses.running.n;
+	uint32_t n = s->unchecked.n + s->unwritten.n + s->writes.n + s->pauses.running.n + s->proxy_delays.running.n;
 	n += s->check.is_review ? 0 : s->check.n_vips;
 	for (enum sync_stage stage = 0; stage < SYNC_STAGES; stage++)
 		n += s->stages[stage].n;

@@ -174,6 +174,13 @@ static bool adds_port(const struct kube_service *old, const struct kube_service 
 	return false;
 }
 
+static void await_proxy(struct kube_sync *s, struct sync_entry *e)
+{
+	e->is_delay_new = true;
+	if (s->config.proxy_delay_us != 0)
+		sync_has_memory(s, sync_timer_start(&s->proxy_delays, &e->proxy_delay, s->now) == 0);
+}
+
 static void replace_service(struct kube_sync *s, const struct kube_meta *meta, const struct kube_service *service)
 {
 	struct sync_entry *e = insert_entry(s, meta->namespace, meta->name);
@@ -187,8 +194,13 @@ static void replace_service(struct kube_sync *s, const struct kube_meta *meta, c
 		memset(e->unconfirmed, 0, sizeof e->unconfirmed);
 	if (adds_port(e->service, service))
 		e->port_edit = ++s->n_port_edits;
+	const bool was_pending = e->is_wanted && e->service->n_ingress == 0;
 	e->service = service;
 	e->is_wanted = is_wanted(s, service);
+	if (!e->is_wanted)
+		sync_timer_stop(&s->proxy_delays, &e->proxy_delay);
+	else if (was_pending != (service->n_ingress == 0))
+		await_proxy(s, e);
 	e->has_changed = true;
 	if (e->n_writes < SYNC_PROMPT_WRITES)
 		sync_timer_stop(&s->pauses, &e->pause);

@@ -117,6 +117,9 @@ struct sync_entry {
 	struct sync_link unwritten;
 	struct sync_timer pause; // of writes
 	struct sync_timer notice; // of an Event, while the Service has neither a class nor an address
+	struct sync_timer
+		proxy_delay; // runs while kube-proxy may lack the rules for a new Service, or for its first address
+	bool is_delay_new; // that timer waits for the next step, which knows the time
 	uint32_t n_writes; // since the status was last right
 	bool is_being_written;
 	bool has_changed; // since the last write began
@@ -194,6 +197,7 @@ struct kube_sync {
 	struct sync_queue writes;
 	struct sync_timers pauses;
 	struct sync_timers notices;
+	struct sync_timers proxy_delays;
 	struct kube_sync_stats counters;
 };
 

@@ -29,11 +29,13 @@ static struct kube_service copy_guest(const struct kube_sync *s, const struct sy
 	return guest;
 }
 
-static struct kube_member member_of(const struct sync_entry *e)
+static struct kube_member member_of(const struct kube_sync *s, const struct sync_entry *e)
 {
 	struct kube_member m = {
 		.service = e->service, .slices = e->slices, .n_slices = e->n_slices, .port_edit = e->port_edit
 	};
+	m.awaits_proxy =
+		s->config.proxy_delay_us != 0 && (e->service->n_ingress == 0 || sync_timer_is_running(&e->proxy_delay));
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct ip_addr *addr = sync_status_addr(e->service, f);
 		m.addrs[f] = addr != nullptr && ip_addr_is_unspecified(&e->unconfirmed[f]) ? *addr : e->unconfirmed[f];
@@ -74,7 +76,7 @@ static bool collect_members(struct kube_sync *s, const struct sync_group *g, str
 	for (struct sync_link *l = g->members.first; l != nullptr; l = l->next) {
 		const struct sync_entry *e = sync_member(l);
 		if (e->is_wanted)
-			p->members[p->n_wanted++] = member_of(e);
+			p->members[p->n_wanted++] = member_of(s, e);
 	}
 	if (p->n_guests > 0)
 		collect_guests(s, g, p);

@@ -193,8 +193,9 @@ static enum verdict evaluate_vip(struct kube_sync *s, const struct sync_entry *e
 		return VERDICT_SERVED;
 	}
 	sync_check_want(s, e->group, f);
+	const bool lacks_rules = e->service->n_ingress == 0 && sync_timer_is_running(&e->proxy_delay);
 	if (slot->serving != SERVING_NO)
-		return slot->serving == SERVING_YES ? VERDICT_SERVED : VERDICT_PENDING;
+		return slot->serving == SERVING_YES && !lacks_rules ? VERDICT_SERVED : VERDICT_PENDING;
 	kube_problems_add(problems, REASON_NOT_SERVED, "%s is not served%s: %s", IP_ADDR_TEXT(addr),
 	                  sync_service_claims(e->service, addr) ? "" : " yet",
 	                  slot->gap != GAP_NONE ? kube_gap_format(slot->gap, slot->vip, why) : slot->unserved_why);

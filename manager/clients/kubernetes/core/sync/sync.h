@@ -26,6 +26,7 @@ struct kube_sync_config {
 	bool is_default_class;
 	bool is_rebuilt; // the cluster was rebuilt, so the owner's VIPs are ours whatever UID they carry
 	uint64_t relist_us; // between lists of the managers' objects
+	uint64_t proxy_delay_us; // in which kube-proxy follows a change of a Service; 0: at once
 };
 
 NODISCARD int kube_sync_create(const struct kube_sync_config *config, struct kube_sync **ret_sync);

@@ -32,6 +32,37 @@ START_TEST(a_service_costs_one_command_one_write_and_one_event)
 }
 END_TEST
 
+static bool keeps_vip(void)
+{
+	return store_vip(managers_store(), 0)->endpoints[0].as_is;
+}
+
+START_TEST(no_client_comes_before_kube_proxy_has_the_rules_for_it)
+{
+	for (int restarts = 0; restarts < 2; restarts++) {
+		world_begin(POD_NODES);
+		world.has_servers = true;
+		world.config.proxy_delay_us = 10000000;
+		world_restart();
+		world_run(1);
+		struct service *v = world_add(0);
+		world_run(9);
+		ASSERT_VIPS(1);
+		ck_assert_str_eq(address(v), ""); // the node port may not work yet
+		world_run(2);
+		ASSERT_SERVED(v, FIRST, "Ready");
+		world_run(7);
+		ck_assert(!keeps_vip()); // the address may not work yet
+		if (restarts)
+			world_restart();
+		world_run(3);
+		ck_assert(keeps_vip() && kube_sync_is_in_sync(world.sync));
+		ck_assert_str_eq(store_vip(managers_store(), 0)->endpoints[0].name, "tcp-1000");
+		world_end();
+	}
+}
+END_TEST
+
 START_TEST(the_address_waits_for_a_mux_but_not_for_pods)
 {
 	world_begin(POD_NODES);
@@ -432,7 +463,7 @@ START_TEST(an_outage_that_concerns_all_keeps_the_address_and_ends_with_the_next_
 END_TEST
 
 SUITE_MAIN("kubernetes-sync", a_service_costs_one_command_one_write_and_one_event,
-           the_address_waits_for_a_mux_but_not_for_pods,
+           the_address_waits_for_a_mux_but_not_for_pods, no_client_comes_before_kube_proxy_has_the_rules_for_it,
            nothing_happens_while_a_list_is_partial_or_another_replica_leads,
            what_left_while_the_controller_was_down_is_pruned, a_mistyped_class_takes_no_service_down,
            the_finalizer_of_a_controller_of_another_class_stays, the_vips_of_another_cluster_stay_unless_it_was_rebuilt,

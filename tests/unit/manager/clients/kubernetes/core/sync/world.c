@@ -64,7 +64,8 @@ void world_begin_list(void)
 	struct kube_dip dips[KUBE_FAMILIES * API_NODES];
 	kube_sync_list_begin(world.sync, KUBE_SOURCE_MANAGERS);
 	for (uint32_t i = 0; i < KUBE_FAMILIES * world.n_nodes; i++)
-		dips[i] = (struct kube_dip){ .addr = api_node_addr(i / KUBE_FAMILIES, i % KUBE_FAMILIES) };
+		dips[i] = (struct kube_dip){ .addr = api_node_addr(i / KUBE_FAMILIES, i % KUBE_FAMILIES),
+			                         .is_server = world.has_servers };
 	kube_sync_on_dips(world.sync, dips, KUBE_FAMILIES * world.n_nodes);
 	struct change_list found = managers_query(query_all(OBJECT_POOL, 0));
 	struct change_list pools = { 0 };

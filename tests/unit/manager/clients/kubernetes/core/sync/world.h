@@ -19,6 +19,7 @@ extern struct world {
 	uint32_t n_nodes;
 	uint8_t gap; // of all VIPs
 	bool has_no_mux;
+	bool has_servers; // the nodes are no VMs
 	bool is_disturbed; // VIPs change behind the controller's back, so that the rules hold only in the end
 	bool has_moves; // a VIP may move while a write is under way, so an address must only work when the write begins
 	enum fate fate_of_writes; // in world_run
