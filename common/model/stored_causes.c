@@ -47,6 +47,11 @@ bool cause_probe_was_declined(const char *cause)
 	return status >= 200 && status != 500 && status != 502 && status != 504;
 }
 
+bool cause_probe_is_awaited(const char *cause)
+{
+	return strcmp(cause, PROBE_AWAITED) == 0;
+}
+
 // ---- events and troubles ----
 
 // Copies the text up to the first of these characters.

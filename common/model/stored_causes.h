@@ -18,6 +18,7 @@
 #define MOVE_EVACUATION "evacuation" // a drain that ends when its DIP has moved
 #define SERVER_DRAIN "server drain" // the drain of a mux whose server is about to reboot
 #define NODE_DRAIN "its Kubernetes Node " // begins the cause of a drain that the chart's site makes and ends
+#define PROBE_AWAITED "its first probe has not passed yet" // a new backend's mark, which is no fault
 #define PORT_NO_INTERFACE "interface missing"
 #define PORT_NO_CARRIER "interface without carrier: no VM has opened it, or its other end is down"
 #define PORT_NO_SOCKET "no socket at that path: the VM does not run"
@@ -39,6 +40,8 @@ enum mark_cause cause_read_mark(const char *cause);
 // Returns true if the cause says that the service answered its probe with a deliberate no. That is gRPC's NOT_SERVING,
 // or an HTTP status other than 500, 502 and 504, which stand for a broken service.
 bool cause_probe_was_declined(const char *cause);
+
+bool cause_probe_is_awaited(const char *cause);
 
 // ---- the causes of events and troubles ----
 

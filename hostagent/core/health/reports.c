@@ -67,7 +67,11 @@ uint32_t reports_make(const struct report_facts *f, report_fn *report, void *use
 	for (uint32_t i = 0; i < f->probes->n_endpoints; i++) {
 		const struct probe_endpoint *e = &f->probes->endpoints[i];
 		const struct traffic_key key = probe_endpoint_key(e);
-		report_backend(&r, &key, f->probes->targets[e->target].health.verdict);
+		enum probe_verdict verdict = f->probes->targets[e->target].health.verdict;
+		// The leader keeps a new backend out until its first probe has passed, and so must the muxes.
+		if (verdict == PROBE_UNKNOWN && e->is_new && !is_recorded_as_serving(f->store, &key))
+			verdict = PROBE_UNHEALTHY;
+		report_backend(&r, &key, verdict);
 	}
 	for (uint32_t i = 0; i < f->ports->n; i++)
 		if (is_machine(f, &f->ports->ports[i].dip))

@@ -58,17 +58,11 @@ static void forget_told(struct prober *p, bool is_up)
 	port_watch_forget(&p->ports);
 }
 
-// Does the leader have a whole report? Only then can it be told of ports alone.
-static bool has_whole(const struct prober *p)
-{
-	return p->probes.is_up && !p->probes.owes_whole;
-}
-
 // Ports that are closed are part of the whole report: what that does not confirm, the leader takes back.
 static int next_report(struct prober *p, struct health_report *ret_report)
 {
 	(void)probes_next_report(&p->probes, PROBER_REPORT_MAX, ret_report);
-	return has_whole(p) ? port_watch_append(&p->ports, time_now(), ret_report) : 0;
+	return probes_are_reported(&p->probes) ? port_watch_append(&p->ports, time_now(), ret_report) : 0;
 }
 
 static void send_reports(struct prober *p)
@@ -200,7 +194,7 @@ static void schedule(struct prober *p)
 	struct mono_time port_due;
 	uv_timer_stop(&p->due);
 	bool has_probe = p->free != NULL && probes_due(&p->probes, &due); // else a socket that closes brings the next turn
-	bool has_port = has_whole(p) && port_watch_due(&p->ports, &port_due);
+	bool has_port = probes_are_reported(&p->probes) && port_watch_due(&p->ports, &port_due);
 	if (!has_probe && !has_port)
 		return;
 	if (!has_probe || (has_port && mono_is_before(port_due, due)))

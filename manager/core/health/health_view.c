@@ -35,6 +35,11 @@ static struct health_host *lookup(const struct health_view *v, const char *name)
 	return found ? v->hosts[i] : NULL;
 }
 
+const struct health_host *health_view_lookup_host(const struct health_view *v, const char *name)
+{
+	return lookup(v, name);
+}
+
 static struct health_host *insert(struct health_view *v, const char *name)
 {
 	bool found;

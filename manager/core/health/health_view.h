@@ -47,6 +47,9 @@ void health_view_clear(struct health_view *v); // a leadership begins or ends
 // A report of the host's agent, which is subscribed. ERR_NO_MEMORY: what the host said is forgotten; it must subscribe anew.
 NODISCARD int health_view_on_report(struct health_view *v, const char *host, const struct health_report *report);
 
+// Returns NULL unless the host's agent has sent a whole report.
+const struct health_host *health_view_lookup_host(const struct health_view *v, const char *name);
+
 // Its agent has acknowledged this version of the objects.
 void health_view_on_ack(struct health_view *v, const char *host, uint64_t version);
 void health_view_on_disconnect(struct health_view *v, const char *host); // forgets what it said; marks stay as they are

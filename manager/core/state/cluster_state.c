@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/schema.h"
@@ -65,6 +66,7 @@ void apply_result_fini(struct apply_result *r)
 	memory_free(r->outcomes.items);
 	r->outcomes = (struct snat_outcome_list){ 0 };
 	event_list_fini(&r->omitted_events);
+	touched_list_fini(&r->unprobed);
 	change_list_fini(&r->before);
 	change_list_fini(&r->after);
 }
@@ -361,6 +363,7 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 		return ERR_NO_MEMORY;
 	if (cluster_state_name_former_members(s, p) != 0)
 		return ERR_NO_MEMORY;
+	r->unprobed = TAKE(p->unprobed);
 	r->event_seq = s->events.last_seq;
 	// Agents learn the schema with a version, and until then they take a stop for a deletion.
 	r->is_changed = touched->n > 0 ||
@@ -431,6 +434,7 @@ static void progress_fini(struct progress *p)
 {
 	change_list_fini(&p->undo);
 	touched_list_fini(&p->touched);
+	touched_list_fini(&p->unprobed);
 	event_list_fini(&p->events);
 	change_list_fini(&p->members);
 }

@@ -56,6 +56,7 @@ struct cluster_state {
 	uint32_t n_using[N_FEATURES]; // derived: documents that use a feature which muxes and agents must know
 	uint32_t n_vips6; // derived: VIPs of IPv6
 	uint32_t n_drained_hosts; // derived: HOST_DRAINED
+	bool is_prediction; // a plan's copy, in which new backends pass their first probe at once
 	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal
 };
 
@@ -67,6 +68,7 @@ struct apply_result {
 	uint64_t event_seq; // of the last event, after the command
 	struct event_list omitted_events; // that the leader summarises (event_storm.h)
 	struct snat_outcome_list outcomes; // one for each operation, in their order
+	struct touched_list unprobed; // the backends that await their first probe, by the keys of their marks
 	// Of a command that has an author, for the audit record: each object that it has changed, as it was and as it is.
 	struct change_list before;
 	struct change_list after;

@@ -522,6 +522,8 @@ int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress
 	if (code == 0)
 		code = cluster_state_follow_pools(s, p);
 	if (code == 0)
+		code = cluster_state_mark_unprobed(s, p);
+	if (code == 0)
 		code = is_empty ? list_expired_vips(s, p->now_ms, &vips) : list_touched_vips(s, &p->touched, &vips);
 	for (uint32_t i = 0; code == 0 && p->owner_reports != NULL && i < p->owner_reports->n; i++)
 		code = addr_list_append(&vips, &p->owner_reports->items[i].vip);

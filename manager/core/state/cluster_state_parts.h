@@ -17,6 +17,7 @@ struct progress {
 	bool writes_inherited; // the raise has changed the settings
 	struct change_list undo; // how to take the changes back: the object before each, in their order
 	struct touched_list touched;
+	struct touched_list unprobed; // for apply_result
 	struct event_list events; // of what follows from the changes
 	struct change_list members; // the changes of DIPs that its requests with a network came to
 };
@@ -105,6 +106,9 @@ bool cluster_state_is_founding(const struct progress *p);
 
 // Marks that are of nothing any more vanish. ERR_NO_MEMORY.
 NODISCARD int cluster_state_drop_marks(struct cluster_state *s, struct progress *p);
+
+// Lists the backends that the command has added or started, and marks those that join serving ones. ERR_NO_MEMORY.
+NODISCARD int cluster_state_mark_unprobed(struct cluster_state *s, struct progress *p);
 
 // HOST_IN_SERVICE also for a host that is not known.
 enum host_drain cluster_state_host_drain(const struct cluster_state *s, const char *host);

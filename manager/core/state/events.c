@@ -358,9 +358,13 @@ static void append_vip_mark(const struct turn *t, const struct store_mark *mark)
 static void append_mark(const struct turn *t)
 {
 	const struct store_mark *mark = store_lookup_mark(t->store, &t->old->key);
-	bool is_same = t->old->is_delete ? mark == NULL
-	                                 : mark != NULL && mark->info.silence == t->old->mark.silence &&
-	                                       strcmp(mark->info.mux, t->old->mark.mux) == 0;
+	const bool may_be_awaited = t->old->key.kind == OBJECT_UNHEALTHY; // waiting for a first probe is no event
+	const bool was_there = !t->old->is_delete && !(may_be_awaited && cause_probe_is_awaited(t->old->mark.cause));
+	if (mark != NULL && may_be_awaited && cause_probe_is_awaited(mark->info.cause))
+		mark = NULL;
+	bool is_same = !was_there ? mark == NULL
+	                          : mark != NULL && mark->info.silence == t->old->mark.silence &&
+	                                strcmp(mark->info.mux, t->old->mark.mux) == 0;
 	if (is_same)
 		return;
 	if (t->old->key.kind == OBJECT_DRAIN)

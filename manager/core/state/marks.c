@@ -153,5 +153,6 @@ bool marks_has_unhealthy(const struct store *store, const struct object_key *key
 	const struct store_mark *mark = store_lookup_mark(store, key);
 	if (mark == NULL || replays_before(store, SCHEMA_NAMES))
 		return mark != NULL;
-	return cause_probe_was_declined(mark->info.cause) == cause_probe_was_declined(cause);
+	return cause_probe_was_declined(mark->info.cause) == cause_probe_was_declined(cause) &&
+	       cause_probe_is_awaited(mark->info.cause) == cause_probe_is_awaited(cause);
 }

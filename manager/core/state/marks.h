@@ -1,7 +1,8 @@
 // Marks other than drains of DIPs: the rules, and whom a mark concerns.
 //
 //   unhealthy   a DIP that is attached, in an endpoint that has a probe. Goes with the endpoint, the DIP's place in it, the
-//               probe, and when the DIP is detached or attached on another host; stays when the probe is defined anew
+//               probe, and when the DIP is detached or attached on another host; stays when the probe is defined anew.
+//               With the cause PROBE_AWAITED it is a new backend's, and no fault (cluster_state_unprobed.c)
 //   port closed an unhealthy mark without an endpoint: of a DIP that is attached. Goes when it is detached, or
 //               attached on another host
 //   host gone   of a known host; goes with it

@@ -157,6 +157,11 @@ static void find_changes(struct server *s, struct mono_time now, struct change_l
 	tell_all(s, &events);
 	if (code == 0 && changes->n == 0)
 		code = health_view_next_changes(&s->health->view, state, MARKS_MAX, changes);
+	// This comes last and alone, so that it overrules no result that has just arrived.
+	const uint32_t n_new = s->health->first_probes.backends.n;
+	if (code == 0 && changes->n == 0)
+		code = first_probes_step(&s->health->first_probes, &s->health->view, &state->store, now, MARKS_MAX, changes);
+	s->has_updates |= s->health->first_probes.backends.n != n_new; // for those who wait
 	if (code != 0) // what has been found is good; the rest is due still
 		s->health->next = mono_add_us(now, RETRY_US);
 }
@@ -180,6 +185,11 @@ static void schedule(struct server *s, struct mono_time now)
 	}
 	if (health_view_is_due(&h->view) && (!has_time || mono_is_before(h->next, when))) {
 		when = h->next;
+		has_time = true;
+	}
+	const struct mono_time soon = mono_add_us(now, MARKS_SPACING_US);
+	if (h->first_probes.backends.n > 0 && (!has_time || mono_is_before(soon, when))) {
+		when = soon;
 		has_time = true;
 	}
 	if (has_time && mono_is_before(when, h->next))
@@ -221,6 +231,7 @@ void health_service_on_report(struct node *node, const struct health_report *rep
 	struct error err = { 0 };
 	s->health->n_reports++;
 	s->has_updates = true;
+	first_probes_on_report(&s->health->first_probes, report);
 	if (health_view_on_report(&s->health->view, node->name, report) == 0)
 		return;
 	error_set(&err, ERR_NO_MEMORY, "out of memory");
@@ -262,6 +273,8 @@ static void on_ack(struct node *node)
 
 static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
 {
+	if (first_probes_on_command(&s->health->first_probes, result) != 0)
+		log_warn("marks-not-made", "text=\"out of memory\"");
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		health_view_on_change(&s->health->view, &s->machine.state, &c->key);
@@ -316,6 +329,7 @@ static void fini(struct server *s)
 {
 	host_watch_fini(&s->health->hosts);
 	health_view_fini(&s->health->view);
+	first_probes_fini(&s->health->first_probes);
 }
 
 static void begin(struct server *s)
@@ -332,6 +346,7 @@ static void health_service_end(struct server *s)
 {
 	s->health->is_proposed = false;
 	health_view_clear(&s->health->view);
+	first_probes_fini(&s->health->first_probes);
 	host_watch_fini(&s->health->hosts);
 	uv_timer_stop(&s->health->wake);
 	uv_timer_stop(&s->health->ask_pause);

@@ -1,6 +1,7 @@
 // Turns health reports and lost connections into marks.
 #pragma once
 
+#include "manager/core/health/first_probes.h"
 #include "manager/core/health/health_view.h"
 #include "manager/core/health/host_watch.h"
 #include "manager/io/service.h"
@@ -9,6 +10,7 @@
 struct health_service {
 	struct host_watch hosts;
 	struct health_view view;
+	struct first_probes first_probes;
 	bool is_proposed; // a command with marks is under way
 	struct mono_time next; // no command with marks before
 	struct mono_time begun; // this leadership

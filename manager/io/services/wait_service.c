@@ -1,9 +1,11 @@
-// Requests that wait until all muxes and agents have acknowledged what concerns them up to a version.
+// Requests that wait until all muxes and agents have acknowledged what concerns them up to a version, and
+// the results of the first probes of the backends which that version has added.
 // Of one leadership: the next leader is asked anew.
 #include "manager/io/services/wait_service.h"
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "manager/io/health/health_service.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/roster.h"
@@ -151,8 +153,11 @@ static void step(struct server *s)
 		struct wait_request *w = *at;
 		bool is_over = !mono_is_before(now, w->deadline);
 		r.is_done = false;
-		if (is_over || !is_anyone_late(s, w->version)) // to name them all takes longer
-			judge(s, w->version, &r);
+		const uint64_t settled = first_probes_settled_version(&s->health->first_probes, w->version);
+		const bool is_probing = settled == UINT64_MAX;
+		if (is_over || (!is_probing && !is_anyone_late(s, settled))) // to name them all takes longer
+			judge(s, is_probing ? w->version : settled, &r);
+		r.is_done &= !is_probing;
 		if (!r.is_done && !is_over) {
 			at = &w->next;
 			continue;

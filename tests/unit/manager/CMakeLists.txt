@@ -80,6 +80,7 @@ ananta_test(manager-path-ranges PURE SOURCES core/health/test_path_ranges.c DEPE
 ananta_test(manager-refused-peers PURE SOURCES core/health/test_refused_peers.c DEPENDS manager_core)
 ananta_test(manager-traffic-judge PURE SOURCES core/health/test_traffic_evaluator.c DEPENDS test_objects test_vips manager_cli)
 ananta_test(manager-outliers PURE SOURCES core/health/test_outliers.c DEPENDS test_objects test_vips agent_core)
+ananta_test(manager-first-probes PURE SOURCES core/health/test_first_probes.c DEPENDS test_objects)
 ananta_test(manager-health-view PURE SOURCES core/health/test_health_view.c DEPENDS test_objects)
 ananta_test(manager-snat-stats PURE SOURCES io/test_snat_stats.c DEPENDS manager_io)
 ananta_test(manager-snat-queue PURE SOURCES core/snat/test_snat_queue.c DEPENDS manager_core)

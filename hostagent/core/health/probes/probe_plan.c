@@ -200,6 +200,7 @@ static void keep_endpoint(const struct probes *p, struct probe_endpoint *e)
 {
 	const struct probe_endpoint *old =
 		p->n_endpoints == 0 ? NULL : bsearch(e, p->endpoints, p->n_endpoints, sizeof *e, compare_endpoints);
+	e->is_new = old != NULL ? old->is_new : probes_are_reported(p);
 	if (old == NULL)
 		return;
 	e->is_told = old->is_told;
@@ -236,8 +237,11 @@ static void take_over(struct probes *p, const struct plan *plan)
 	p->has_updates = true;
 	p->has_words = true;
 	p->n_awaited = 0;
-	for (uint32_t i = 0; i < p->n_targets; i++)
+	p->n_unknown = 0;
+	for (uint32_t i = 0; i < p->n_targets; i++) {
 		p->n_awaited += p->targets[i].is_awaited;
+		p->n_unknown += p->targets[i].health.verdict == PROBE_UNKNOWN;
+	}
 }
 
 bool probes_are_concerned(const struct store *store, const char *host, const struct config_change *change)

@@ -41,6 +41,9 @@ struct mono_time probe_first_due(const struct probes *p, const struct probe_targ
 	// A server that has just booted gets clients by its health from before, which may be that of an old snapshot.
 	if (t->what.is_machine && p->n_attempts == 0 && p->n_targets <= FEW_TARGETS)
 		return now;
+	// A new backend gets no clients until this probe has passed.
+	if (t->health.verdict == PROBE_UNKNOWN && probes_are_reported(p) && p->n_unknown <= FEW_TARGETS)
+		return now;
 	uint32_t spread_ms = t->interval_ms < PROBE_SPREAD_MS ? t->interval_ms : PROBE_SPREAD_MS;
 	return mono_add_us(now, hash_reduce(hash_what(p, &t->what), spread_ms * 1000));
 }

@@ -9,7 +9,8 @@
 // every change of the configuration. Handshakes of TLS cost the host: a DIP with n such targets has each probed at most
 // PROBE_HANDSHAKES_PER_S / n times a second.
 // Times. A target is probed first within PROBE_SPREAD_MS after its interface is known to be there, by the hash of what it is, then every
-// interval, 10 % more or less: probes of one moment drift apart. One probe of a target at a time. A VM whose interface is missing
+// interval, 10 % more or less: probes of one moment drift apart. A few new targets of a running agent are probed at once.
+// One probe of a target at a time. A VM whose interface is missing
 // is unhealthy at once, and not probed; as long as nobody said whether it is there, nothing is known.
 // A probe cannot reach a VM before the agent has its MAC. So a target whose MAC changes is probed anew, and that
 // probe decides at once, as a first one does.
@@ -52,6 +53,7 @@ struct probe_endpoint { // a local DIP's part in an endpoint with a probe
 	uint16_t port;
 	uint8_t protocol;
 	bool is_told; // the leader that there is now knows of `told`
+	bool is_new; // it came while a leader had this agent's reports, and not with the agent's start
 	enum probe_verdict told;
 	enum service_health said; // to the data plane
 	uint32_t target;
@@ -76,7 +78,14 @@ struct probes {
 	bool has_updates; // a report may be due
 	bool has_words; // and a word
 	uint32_t n_awaited;
+	uint32_t n_unknown; // targets without a verdict, at the last change of the configuration
 };
+
+// Returns true if the leader has a whole report, so that further reports tell it only what changes.
+static inline bool probes_are_reported(const struct probes *p)
+{
+	return p->is_up && !p->owes_whole;
+}
 
 void probes_init(struct probes *p, uint64_t seed);
 void probes_fini(struct probes *p);

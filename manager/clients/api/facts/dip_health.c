@@ -41,6 +41,9 @@ struct dip_health dip_health_of_endpoint(const struct store *state, const struct
 	struct dip_health h = dip_health_of_vip(state, vip, dip);
 	h.is_probed = endpoint->probe.type != PROBE_NONE;
 	h.unhealthy = store_lookup_unhealthy(state, dip, vip, endpoint);
+	h.is_unprobed = h.unhealthy != NULL && cause_probe_is_awaited(h.unhealthy->info.cause);
+	if (h.is_unprobed)
+		h.unhealthy = NULL;
 	h.n_unhealthy = h.unhealthy != NULL;
 	h.is_standby = h.unhealthy != NULL && vip_health_marks_standby(state, &h.unhealthy->key);
 	h.is_detached = state->schema != 0 && h.is_detached; // 0: there is no state to look into
@@ -79,7 +82,8 @@ struct dip_health dip_health_of_all(const struct store *state, const struct ip_a
 	const struct store_mark *m;
 	find_gone(state, dip, &h);
 	for (uint32_t i = 0; (m = dip_health_mark(state, OBJECT_UNHEALTHY, dip, i)) != NULL; i++) {
-		if (m == h.closed || m == find_unknown(state, dip))
+		h.is_unprobed |= cause_probe_is_awaited(m->info.cause);
+		if (m == h.closed || m == find_unknown(state, dip) || cause_probe_is_awaited(m->info.cause))
 			continue;
 		if (h.n_unhealthy++ == 0 || h.is_standby) { // a real failure comes before a standby's mark
 			h.unhealthy = m;
@@ -99,7 +103,7 @@ const char *dip_health_word(const struct dip_health *h)
 		return "port-closed";
 	if (h->unhealthy != NULL)
 		return "unhealthy";
-	if (h->is_unknown)
+	if (h->is_unknown || h->is_unprobed)
 		return "unknown";
 	return h->is_probed ? "healthy" : NULL;
 }
@@ -146,6 +150,8 @@ const char *dip_health_format(const struct dip_health *h, bool names_endpoint, c
 		                  h->closed->info.cause);
 	else if (h->unhealthy != NULL)
 		format_unhealthy(h, names_endpoint, buf);
+	else if (h->is_unprobed)
+		(void)text_copy(buf, DIP_HEALTH_TEXT_BYTES, "unknown: " PROBE_AWAITED);
 	else if (h->is_unknown)
 		(void)text_copy(buf, DIP_HEALTH_TEXT_BYTES, "unknown: its agent has not reported on it");
 	else
@@ -168,7 +174,7 @@ json_t *dip_health_make_unhealthy(const struct store *state, const struct ip_add
 		struct ip_addr vip;
 		uint8_t protocol;
 		uint16_t port;
-		if (endpoint_key_parse(m->key.name, &vip, &protocol, &port) != 0)
+		if (endpoint_key_parse(m->key.name, &vip, &protocol, &port) != 0 || cause_probe_is_awaited(m->info.cause))
 			continue;
 		json_array_append_new(list, json_pack("{s:o, s:s, s:i, s:o, s:s}", "vip", json_from_addr(&vip), "protocol",
 		                                      protocol_name(protocol), "port", (int)port, "since",

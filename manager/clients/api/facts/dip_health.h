@@ -15,6 +15,7 @@ struct dip_health {
 	const struct store_mark *closed; // the port of its VM
 	bool is_detached;
 	bool is_unknown; // there is no leader, and its agent has not reported on it
+	bool is_unprobed; // it is new, and waits for its first probe
 	const char *why_detached; // NULL: no VM has the address
 };
 

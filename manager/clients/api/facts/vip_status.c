@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/stored_causes.h"
 #include "manager/clients/api/facts/dip_health.h"
 #include "manager/core/state/merged_owners.h"
 #include "manager/core/state/vip_health.h"
@@ -126,7 +127,7 @@ static json_t *make_unhealthy(const struct store *state, const struct vip_config
 		const struct endpoint *e = &vip->endpoints[i];
 		for (uint32_t k = 0; k < e->n_dips; k++) {
 			const struct store_mark *m = store_lookup_unhealthy(state, &e->dips[k].dip, &vip->vip, e);
-			if (m == NULL)
+			if (m == NULL || cause_probe_is_awaited(m->info.cause))
 				continue;
 			json_t *item = json_pack("{s:o, s:s, s:s, s:i}", "dip", json_from_addr(&e->dips[k].dip), "name", e->name,
 			                         "protocol", protocol_name(e->protocol), "port", (int)e->port);

@@ -118,6 +118,7 @@ int plan_apply_as(const struct store *before, const struct change_list *changes,
 		memory_free(s);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
+	s->is_prediction = true;
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
 		code = manager_addresses_check(before, &changes->items[i], err);

@@ -33,8 +33,12 @@ static enum status report(const json_t *wait, uint64_t version, bool is_text)
 	}
 	if (json_get_flag(wait, "done"))
 		return STATUS_DONE;
-	cli_complain("version %" PRIu64 " is not acknowledged by %" PRIu64 " of %" PRIu64 " that are connected", version,
-	             n_late, n_late + n_acked);
+	if (n_late + n_away == 0)
+		cli_complain("version %" PRIu64 " is acknowledged, but the first probes of its backends have not ended",
+		             version);
+	else
+		cli_complain("version %" PRIu64 " is not acknowledged by %" PRIu64 " of %" PRIu64 " that are connected",
+		             version, n_late, n_late + n_acked);
 	return STATUS_UNREACHABLE;
 }
 

@@ -83,6 +83,30 @@ START_TEST(with_a_leader_only_a_server_reports_and_only_when_it_is_asked)
 	end();
 }
 
+START_TEST(a_new_backend_is_probed_at_once_and_fails_for_the_muxes_until_it_has_passed)
+{
+	const struct ip_addr server = test_addr(SERVER_VIP);
+	struct mono_time due;
+	begin();
+	fixture_change(&f, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &server), .is_delete = true });
+	ck_assert_int_eq(probes_configure(&probes, &f.store, f.host, facts.now), 0);
+	set_verdicts(PROBE_HEALTHY);
+	probes.owes_whole = false;
+	probes.n_attempts = 1;
+	put_vip(SERVER_VIP, f.address);
+	ck_assert_int_eq(probes_configure(&probes, &f.store, f.host, facts.now), 0);
+	const struct ip_addr dip = test_addr(f.address);
+	(void)probes_set_port(&probes, &dip, true, "", facts.now);
+	ck_assert(probes_due(&probes, &due) && due.us == facts.now.us);
+	probes_on_link(&probes, false);
+	ck_assert_str_eq(report(), ""); // the leader lets it serve
+	struct vip_history *h = memory_array(1, sizeof *h);
+	*h = (struct vip_history){ .vip = server, .is_withdrawn = true };
+	fixture_change(&f, (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &server), .history = h });
+	ck_assert_str_eq(report(), "server:80- server:81+");
+	end();
+}
+
 START_TEST(without_a_leader_every_host_reports_failures_and_what_the_last_leader_did_not_know)
 {
 	begin();
@@ -151,6 +175,7 @@ START_TEST(only_reports_that_confirm_the_leader_are_limited)
 }
 
 SUITE_MAIN("reports", with_a_leader_only_a_server_reports_and_only_when_it_is_asked,
+           a_new_backend_is_probed_at_once_and_fails_for_the_muxes_until_it_has_passed,
            without_a_leader_every_host_reports_failures_and_what_the_last_leader_did_not_know,
            before_its_first_probe_a_backend_fails_after_a_boot_but_not_after_a_restart,
            an_ejection_a_leaders_verdict_and_a_closed_port_are_failures_too,
