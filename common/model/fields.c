@@ -75,12 +75,13 @@ const struct record snat_policy_record = { "a SNAT policy", RECORD(snat_policy_f
 const struct field_word probe_type_words[] = {
 	{ "tcp", PROBE_TCP },     { "http", PROBE_HTTP }, { "udp", PROBE_UDP },     { "dns", PROBE_DNS },
 	{ "ntp", PROBE_NTP },     { "tls", PROBE_TLS },   { "https", PROBE_HTTPS }, { "grpc", PROBE_GRPC },
-	{ "grpcs", PROBE_GRPCS }, { nullptr, 0 },
+	{ "grpcs", PROBE_GRPCS }, { "none", PROBE_NONE }, { nullptr, 0 },
 };
 
 static const struct field probe_fields[] = {
 	{ "type", .type = FIELD_WORD, AT(probe, type), .most = PROBE_GRPCS, .words = probe_type_words, .is_required = true,
-	  .is_closed = true, .example = "\"http\"", .text = "the [protocol of the check](../guides/probes.md#types)" },
+	  .is_closed = true, .example = "\"http\"",
+	  .text = "the [protocol of the check](../guides/probes.md#types). `probe: none` is short for the type `none`" },
 	{ "port", NUMBER(probe, port), 1, UINT16_MAX, 0, nullptr, "8080",
 	  "the port to probe. Required if the endpoint has no single port, or if the probe uses TCP and the endpoint does "
 	  "not",
@@ -112,6 +113,10 @@ static int complete_probe(void *object, uint64_t given, struct error *err)
 {
 	static const char *const of_http[] = { "path", "expect" };
 	struct probe *p = object;
+	if (p->type == PROBE_NONE) {
+		*p = (struct probe){};
+		return given == 1 ? 0 : error_set(err, ERR_INVALID, "type: is \"none\", so the probe takes no other field");
+	}
 	const bool is_http = p->type == PROBE_HTTP || p->type == PROBE_HTTPS;
 	for (int i = 0; !is_http && i < 2; i++)
 		if (field_was_given(&probe_record, given, of_http[i]))
@@ -158,6 +163,8 @@ static const struct field_word balances[] = { { "hash", BALANCE_HASH }, { "load"
 
 static const struct field_word all_ports[] = { { "all", 0 }, { nullptr, 0 } };
 
+static const struct field_word declined[] = { { "none", 0 }, { nullptr, 0 } };
+
 static bool has_range(const void *endpoint)
 {
 	return ((const struct endpoint *)endpoint)->last_port != 0;
@@ -203,8 +210,9 @@ static const struct field endpoint_fields[] = {
 	{ "follow_answers", .type = FIELD_NOT, AT(endpoint, answers_from_one_port), .example = "false",
 	  .text = "for a single `udp` port: a server may send its first reply from another port (TFTP), and the client "
 	          "still sees the endpoint's port" },
-	{ "probe", .type = FIELD_BLOCK, AT(endpoint, probe), .record = &probe_record,
-	  .text = "the health check. Without one, backends are assumed to be healthy" },
+	{ "probe", .type = FIELD_BLOCK, AT(endpoint, probe), .record = &probe_record, .words = declined,
+	  .text = "the health check. If it is omitted, a stored endpoint keeps its own",
+	  .otherwise = "`tcp` for a new endpoint with one TCP port, but `eject_after: 3` with `as_is`" },
 	{ "allow", LIST_AS("allow", FIELD_ALLOW, endpoint, access), 0, LIMIT_ACCESS_RULES_PER_VIP, .unit = "prefix",
 	  .record = &prefix_record, .example = "[\"192.0.2.0/24\"]", .is_lenient = true,
 	  .text = "allowed sources. The longest matching prefix of both lists decides" },

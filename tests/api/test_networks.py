@@ -10,7 +10,8 @@ SUBNETS = ["10.0.0.0/24", "fd12::/64"]
 
 
 def vip(network, dip="10.0.0.2", **fields):
-    return {"tenant": "shop", "in": network, **fields, "endpoints": [{"name": "sql", "protocol": "tcp", "port": 5432, "dips": [{"dip": dip, "port": 5432}]}]}
+    return {"tenant": "shop", "in": network, **fields,
+            "endpoints": [{"name": "sql", "protocol": "tcp", "probe": "none", "port": 5432, "dips": [{"dip": dip, "port": 5432}]}]}
 
 
 class Networks(unittest.TestCase):

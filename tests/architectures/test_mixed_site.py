@@ -29,7 +29,7 @@ def arm64_image():
 class MixedSite(GuestTest):
     def publish_both(self, port, **more):
         for vip, *dips in zip(self.vips, ONE, TWO):
-            endpoint = {"name": "both", "protocol": "tcp", "port": port, "dips": [{"dip": dip, "port": self.port} for dip in dips]}
+            endpoint = {"name": "both", "protocol": "tcp", "probe": "none", "port": port, "dips": [{"dip": dip, "port": self.port} for dip in dips]}
             self.lab.apply({"vip": vip, "tenant": "default", "endpoints": [endpoint]}, **more)
 
     def route_to(self, mux):

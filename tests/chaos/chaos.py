@@ -72,7 +72,7 @@ def value_of(shown):
 
 def document_of(vip, value, vms=VMS[:1], tenant="chaos"):
     return {"vip": vip, "tenant": tenant, "endpoints": [
-        {"name": value, "protocol": "tcp", "port": 80, "dips": [{"dip": dip(vm), "port": 8080, "weight": 1} for vm in vms]}]}
+        {"name": value, "protocol": "tcp", "probe": "none", "port": 80, "dips": [{"dip": dip(vm), "port": 8080, "weight": 1} for vm in vms]}]}
 
 
 class OwnVip:

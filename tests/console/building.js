@@ -91,7 +91,7 @@ async function keepUnknownFieldsAndOthersChanges(page) {
 
 /** A stored document has the defaults of its protocol and its probe, which must not stand in the way. */
 async function changeTheProtocol(page) {
-  for (const [protocol, probe] of [["udp", ""], ["udp", "dns"], ["udp", ""], ["tcp", "http"]]) {
+  for (const [protocol, probe] of [["udp", "none"], ["udp", "dns"], ["udp", "none"], ["tcp", "http"]]) {
     await link(page, "Edit").click();
     await input(page, "Protocol").selectOption(protocol);
     await input(page, "Probe").selectOption(probe);

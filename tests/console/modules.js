@@ -149,7 +149,8 @@ test("ports, ranges and protocols leave a document that the gateway accepts", ()
   assert.deepEqual(ports(form.withPorts(WEB, "5000-5999")), [undefined, "5000-5999", undefined]);
   assert.deepEqual(ports(form.withProtocol(WEB, "any")), [undefined, undefined, undefined]);
   assert.deepEqual(["080", "1e3", "0x50", "80.0", "80"].map(form.numberOf), ["080", "1e3", "0x50", "80.0", 80]);
-  assert.equal(form.withProtocol(form.newVip("shop", "public").endpoints[0], "udp").probe, undefined);
+  assert.equal(form.withProtocol({ ...WEB, probe: { type: "tcp" } }, "udp").probe, undefined);
+  assert.deepEqual(form.withProbeType(WEB, "none", WEB).probe, { type: "none" });
 });
 
 test("a picked backend gets the port of the others, or else the typed one, or else the VIP's", () => {

@@ -493,15 +493,18 @@ def dip6(vm):
     return f"2001:db8:1:{h}::{10 + int(n)}"
 
 
+NO_PROBE = {"type": "none"}  # so that a test alone decides which backends get clients, and which packets they see
+
+
 def in_url(address):
     """As it stands before a port."""
     return f"[{address}]" if ":" in address else address
 
 
-def endpoint(vms, port=80, dip_port=8080, protocol="tcp", name="web", family=4):
-    """`vms`: {"vm1-1": weight} or a list of names."""
+def endpoint(vms, port=80, dip_port=8080, protocol="tcp", name="web", family=4, probe=NO_PROBE):
+    """`vms`: {"vm1-1": weight} or a list of names. A `probe` of None is omitted, as the last release's anantactl needs it."""
     weights = vms if isinstance(vms, dict) else {vm: 1 for vm in vms}
-    return {"name": name, "protocol": protocol, "port": port,
+    return {"name": name, "protocol": protocol, "port": port, **({"probe": dict(probe)} if probe else {}),
             "dips": [{"dip": dip(vm) if family == 4 else dip6(vm), "port": dip_port, "weight": weight} for vm, weight in weights.items()]}
 
 

@@ -42,7 +42,7 @@ class CaptureTest(LabTest):
         return [Packet(*texts, is_syn=flag in ("1", "True")) for *texts, flag in rows]  # Debian 13's tshark prints a flag as a word
 
     def test_a_connection_and_one_that_is_denied(self):
-        web = {"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": dip("vm2-1"), "port": 8080}]}
+        web = {"name": "web", "protocol": "tcp", "probe": "none", "port": 80, "dips": [{"dip": dip("vm2-1"), "port": 8080}]}
         self.apply(web, {**web, "name": "closed", "port": 81, "deny": ["0.0.0.0/0"]})
         child = self.begin("--vip", self.vip, "--protocol", "tcp", "--seconds", "60")
         self.assertEqual(self.lab.tool("client1", "from_ports", self.vip, 80, CLIENT_PORT, CLIENT_PORT), ["vm2-1"])

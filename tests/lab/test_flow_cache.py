@@ -57,7 +57,8 @@ class CacheTest(SharingTest):
     def change(self, vip, **fields):
         """Changes the VIP's document, or that of its endpoints, and returns when the nodes have acknowledged it."""
         of_vip = {name: fields.pop(name) for name in ("limits",) if name in fields}
-        endpoints = [{"name": name, "protocol": name, "port": 80, "dips": [{"dip": ONE[":" in vip], "port": self.port}], **fields} for name in ("tcp", "udp")]
+        endpoints = [{"name": name, "protocol": name, "probe": "none", "port": 80, "dips": [{"dip": ONE[":" in vip], "port": self.port}], **fields}
+                     for name in ("tcp", "udp")]
         self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({**document(vip, *endpoints), **of_vip}))
 
     def serve(self):

@@ -41,7 +41,7 @@ class Locators(unittest.TestCase):
         documents = []
         for family in (4, 6):
             backend = address_of(self.vms["vm2-1"], family)
-            endpoints = [{"name": name, "protocol": protocol, "port": port, "dips": [{"dip": backend, "port": port}]}
+            endpoints = [{"name": name, "protocol": protocol, "probe": "none", "port": port, "dips": [{"dip": backend, "port": port}]}
                          for name, protocol, port in (("web", "tcp", 8080), ("tcp", "tcp", PORT), ("udp", "udp", PORT))]
             documents += [{"vip": WEB[family], "tenant": "shop", "in": "prod", "endpoints": endpoints},
                           {"private": PRIVATE_VIP[family], "tenant": "shop", "in": "prod", "endpoints": endpoints},

@@ -77,7 +77,7 @@ class Guests(unittest.TestCase):
         self.assertEqual(self.dig("vm1-1", "+tcp", "db_1.prod.internal", "AAAA"), ["fd15::3"])
         for name in ("a/b", "web"):  # DNS cannot hold the first
             self.lab.apply({"name": name, "tenant": "shop", "in": "prod", "private": "auto",
-                            "endpoints": [{"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": "10.5.0.2", "port": 8080}]}]})
+                            "endpoints": [{"name": "web", "protocol": "tcp", "probe": "none", "port": 80, "dips": [{"dip": "10.5.0.2", "port": 8080}]}]})
         eventually(lambda: self.dig("vm1-1", "-x", "10.5.0.5") == ["web.prod.internal."], "the private VIP has a name")
         self.assertEqual(self.dig("vm1-1", "-x", "fd15::3"), ["db_1.prod.internal."])
         self.assertEqual(self.dig("vm2-2", "db_1.prod.internal") + self.dig("vm2-2", "-x", "10.5.0.3"), [])

@@ -98,7 +98,7 @@ class Routes(unittest.TestCase):
         backend = self.vms["vm1-1"]
         for family, address in enumerate((backend.address, backend.address6)):
             vip = address + "00"
-            endpoints = [{"name": name, "protocol": name, "port": port, "dips": [{"dip": address, "port": port}]}
+            endpoints = [{"name": name, "protocol": name, "probe": "none", "port": port, "dips": [{"dip": address, "port": port}]}
                          for name, port in (("tcp", 8080), ("udp", 7000))]
             self.lab.apply({"tenant": "shop", "in": "prod", "private": vip, "endpoints": endpoints})
             eventually(lambda vip=vip: self.ping("vm2-1", vip, "-W", 1).returncode == 0, "the VIP is announced")

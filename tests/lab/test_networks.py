@@ -32,7 +32,7 @@ def private(number, family=4):
 
 
 def web_endpoint(*addresses, **more):
-    return {"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": address, "port": 8080} for address in addresses], **more}
+    return {"name": "web", "protocol": "tcp", "probe": "none", "port": 80, "dips": [{"dip": address, "port": 8080} for address in addresses], **more}
 
 
 class NetworksTest(unittest.TestCase):

@@ -69,7 +69,7 @@ class PoolInterfaces(unittest.TestCase):
     def publish(self, vips, as_is=False, **fields):
         def document(vip):
             dips = [{"dip": server.address6 if ":" in vip else server.address, **({} if as_is else {"port": 8080})} for server in self.servers]
-            endpoint = {"name": "web", "protocol": "tcp", "port": 8080 if as_is else 80, "dips": dips, "as_is": as_is}
+            endpoint = {"name": "web", "protocol": "tcp", "probe": "none", "port": 8080 if as_is else 80, "dips": dips, "as_is": as_is}
             return {"vip": vip, "tenant": "default", "endpoints": [endpoint], **fields}
 
         self.first.anantactl("apply", "-f", "-", stdin=json.dumps([document(vip) for vip in vips]))

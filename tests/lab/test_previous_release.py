@@ -145,7 +145,8 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
         """The VIP's weights change. Whether all muxes and agents have acknowledged it."""
         self.n_changes += 1
         vms = {vm: 1 + (self.n_changes + i) % 2 for i, vm in enumerate(VMS)}
-        config = document(VIP, endpoint(vms), *(endpoint(vms, port=PORT, dip_port=DIP_PORT, protocol=protocol, name=protocol) for protocol in ("tcp", "udp")))
+        echoes = (endpoint(vms, port=PORT, dip_port=DIP_PORT, protocol=protocol, name=protocol, probe=None) for protocol in ("tcp", "udp"))
+        config = document(VIP, endpoint(vms, probe=None), *echoes)
         said = json.loads(self.lab.anantactl("-o", "json", "vip", "apply", "-f", "-", "--wait",
                                              stdin=json.dumps({**config, "snat": {"dips": [dip(vm) for vm in VMS]}})).stdout)
         return said["wait"]["acknowledged"] == len(self.nodes("mux") + self.nodes("host"))

@@ -89,6 +89,15 @@ class Causes(ServersTest):
 
 @sharp
 class DeadServer(ServersTest):
+    def test_a_document_without_a_probe_sends_clients_only_to_the_added_backends_that_serve(self):
+        web = endpoint(VMS[:1], probe=None)
+        self.apply(web)
+        web["dips"] += [{"dip": dip(VMS[1]), "port": 8080}, {"dip": dip("vm1-2"), "port": 8099}]
+        self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps(document(self.vip, web)))
+        self.assert_answers(self.lab.http(self.vip, 40), VMS[:2])
+        generations = self.lab.ask("vip", "show", self.vip)["status"]["endpoints"]
+        self.assertNotIn(dip("vm1-2"), json.dumps(generations))
+
     def test_a_udp_server_that_ends_gets_no_new_client_after_the_probes_time(self):
         servers = [self.lab.serve(vm, "udp-echo", 7009, vm) for vm in VMS]
         self.apply_probed(document(self.vip, {**endpoint(VMS, 7, 7009, "udp"), "probe": {"type": "udp", **QUICK}}))

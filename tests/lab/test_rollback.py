@@ -53,7 +53,7 @@ class Rollback(unittest.TestCase):
             eventually(lambda pid=pid: os.readlink(f"/proc/{pid}/exe").startswith(f"{binaries}/ananta-"), f"{node.name} runs a program of {binaries}")
             eventually(self.managers_agree, f"all managers answer after {node.name} was replaced")
         self.weight += 1
-        config = json.dumps(document(VIP, endpoint({VM: self.weight})))
+        config = json.dumps(document(VIP, endpoint({VM: self.weight}, probe=None)))
         apply = (f"{binaries}/anantactl", "-o", "json", "vip", "apply", "-f", "-", "--wait")
         eventually(lambda: json.loads(self.lab.exec("mgr1", *apply, stdin=config).stdout)["wait"]["acknowledged"] == 2, "the mux and the agent have a change")
         self.lab.wait_announced(VIP)

@@ -85,7 +85,7 @@ class Servers(unittest.TestCase):
         """Port 80 of both VIPs leads to these servers from now on."""
         for family, vip in self.vips.items():
             dips = [{"dip": address_of(server, family), "port": port} for server in servers]
-            endpoints = [{"name": protocol, "protocol": protocol, "port": 80, "dips": dips, **more} for protocol in protocols]
+            endpoints = [{"name": protocol, "protocol": protocol, "probe": "none", "port": 80, "dips": dips, **more} for protocol in protocols]
             self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps(document(vip, *endpoints, tenant="default")))
         for vip in self.vips.values():
             eventually(lambda vip=vip: len(self.lab.routes(vip)) == len(SERVERS), f"the router knows {vip}")

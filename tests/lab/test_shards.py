@@ -19,10 +19,10 @@ GROUP = {"group": "peers", "tenant": "test", "rules": [{"direction": "out"},
 
 @lengthy
 class Shards(MovesTest):
-    def begin(self) -> list[Any]:
+    def begin(self, **more: Any) -> list[Any]:
         """Each VM has sessions in and out, of both families. Only their flows keep the ports of those that go out."""
         for vip, family, address in ((VIP, 4, dip), (VIP6, 6, dip6)):
-            endpoints = [endpoint(VMS, PORT, PORT, protocol, protocol, family) for protocol in ("tcp", "udp")]
+            endpoints = [endpoint(VMS, PORT, PORT, protocol, protocol, family, **more) for protocol in ("tcp", "udp")]
             self.lab.apply({**document(vip, *endpoints), "snat": {"dips": [address(vm) for vm in VMS]}})
             self.lab.wait_announced(vip)
         for node in (*VMS, "router1"):  # a kernel fails new connections after three unanswered requests, and an agent may take longer to start
@@ -101,7 +101,7 @@ class Shards(MovesTest):
     def test_the_flows_of_the_last_release_are_spread_over_the_workers(self) -> None:
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=build(LAST_RELEASE), ANANTA_LAB_AGENT_WORKERS=""):
             self.up(hosts=1, vms=3)
-        sessions = self.begin()
+        sessions = self.begin(probe=None)
         self.lab.kill("host1")
         path = pathlib.Path(self.lab.directory, "host1", "agent.json")
         path.write_text(json.dumps({**json.loads(path.read_text(encoding="utf-8")), "workers": 3}), encoding="utf-8")

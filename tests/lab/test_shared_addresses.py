@@ -132,7 +132,7 @@ class Situations(SharingTest):
     def test_a_master_that_migrates_keeps_the_address_and_its_connections(self):
         self.up("--host-bgp", hosts=3, vms=1)
         self.lab.anantactl("dip", "share", SHARED, "--between", "vm2-1,vm1-1", "--wait")
-        self.lab.apply(document(FLOATING, {"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": SHARED, "port": 8080}]}))
+        self.lab.apply(document(FLOATING, {"name": "web", "protocol": "tcp", "probe": "none", "port": 80, "dips": [{"dip": SHARED, "port": 8080}]}))
         self.keepalived("vm1-1", 150, SHARED, options="")
         eventually(lambda: self.lab.http(FLOATING, timeout=1)["answers"] == {"vm1-1": 1}, "vm1-1 is the master")
         download = self.lab.start_download(FLOATING)

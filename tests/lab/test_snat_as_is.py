@@ -16,7 +16,8 @@ class SendingFromTheVip(test_sharing.SharingTest):
     def list_dips(self, dips, *endpoints, mux=TWO, **more):
         """Without preallocation, so that the first connection asks for ports."""
         for vip, dip, via in zip(self.vips, dips, mux):
-            served = [{"name": f"p{port}", "protocol": "tcp", "port": port, "as_is": True, "dips": [{"dip": dip}]} for port in (80, *endpoints)]
+            served = [{"name": f"p{port}", "protocol": "tcp", "probe": "none", "port": port, "as_is": True, "dips": [{"dip": dip}]}
+                      for port in (80, *endpoints)]
             self.put({**document(vip, *served), "snat": {"as_is": True, "dips": [dip], "prealloc_ports": 0}, **more})
             if "announce" not in more:
                 self.sh(f"ip route replace {vip} via {via} metric 1", "router1")
@@ -26,7 +27,8 @@ class SendingFromTheVip(test_sharing.SharingTest):
 
     def serve(self, vips, dips, **more):
         for vip, dip in zip(vips, dips):
-            self.put({**document(vip, {"name": "web", "protocol": "tcp", "port": self.port, "dips": [{"dip": dip, "port": self.port}]}), **more})
+            web = {"name": "web", "protocol": "tcp", "probe": "none", "port": self.port, "dips": [{"dip": dip, "port": self.port}]}
+            self.put({**document(vip, web), **more})
 
     def run_in(self, node, *argv):
         return subprocess.check_output(["ip", "netns", "exec", f"{self.lab.prefix}-{node}", *argv], text=True)

@@ -81,7 +81,8 @@ class Surroundings(unittest.TestCase):
         documents = []
         for service, family in itertools.product(self.site.services, range(2)):
             dips = [{"dip": service.dips[server][family], **({} if service.as_is else {"port": service.port})} for server in servers]
-            endpoints = [{"name": name, "protocol": name, "port": service.port, "dips": dips, "as_is": service.as_is} for name in ("tcp", "udp")]
+            endpoints = [{"name": name, "protocol": name, "probe": "none", "port": service.port, "dips": dips, "as_is": service.as_is}
+                         for name in ("tcp", "udp")]
             if self.site.serve_field == "all":
                 endpoints[0]["balance"] = self.site.balance
             fields = {"announce": "segment", "serve": self.site.serve_field, **self.site.vip_fields, **service.of_vip}
@@ -146,7 +147,7 @@ class Surroundings(unittest.TestCase):
         vip = self.site.services[0].vips[0]
         served = self.lab.ask("vip", "show", vip)
         dips = [{"dip": backend["dip"], "port": PORTS[-1]} for backend in served["endpoints"][0]["dips"]]
-        closed = {"name": "closed", "protocol": "tcp", "port": PORTS[-1], "dips": dips}
+        closed = {"name": "closed", "protocol": "tcp", "probe": "none", "port": PORTS[-1], "dips": dips}
         self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({**served, "endpoints": [*served["endpoints"], closed]}))
         with contextlib.closing(Clients(f"{self.lab.prefix}-client1", [(vip, PORTS[-1])])) as refused:
             self.check_status("while the backends refuse a port", lambda: self.assertTrue(refused.check(SHORT, SERVERS, 0)))

@@ -348,7 +348,7 @@ class OwnLabs(Machines):
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=binaries):
             self.lab.up()
         self.addCleanup(self.lab.down)
-        self.lab.apply(document(VIP, endpoint(["vm1-1"], port=ECHO_PORT, dip_port=ECHO_PORT)))
+        self.lab.apply(document(VIP, endpoint(["vm1-1"], port=ECHO_PORT, dip_port=ECHO_PORT, probe=None)))
         self.lab.serve("vm1-1", "tcp-echo", ECHO_PORT)
         before = os.path.dirname(binaries)
         manager, mux, host = self.boot("mgr1", before), self.boot("mux1", before, drain_on_stop_ms=100), self.boot("host1", before)

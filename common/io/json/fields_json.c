@@ -275,6 +275,18 @@ static void enter_group(struct json_reader *r, struct group *g, const char *name
 		json_reader_init(&g->reader, object, json_reader_path(r, name, -1, path), r->err);
 }
 
+// Reads a block that the document gives as a word, such as "none", which leaves it unset. Returns false for any other
+// value.
+static bool read_declined_block(struct json_reader *r, const struct field *f)
+{
+	char word[NAME_BYTES];
+	const char *text = f->type == FIELD_BLOCK ? json_string_value(json_object_get(r->object, f->name)) : nullptr;
+	if (text == nullptr || f->words == nullptr || field_word_parse(f->words, text) == nullptr)
+		return false;
+	json_reader_string(r, f->name, word, sizeof word);
+	return true;
+}
+
 void fields_json_read(struct json_reader *r, const struct record *record, void *to)
 {
 	struct group g = {};
@@ -282,7 +294,7 @@ void fields_json_read(struct json_reader *r, const struct record *record, void *
 	fields_set_defaults(record, to);
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
-		if (f->name == nullptr)
+		if (f->name == nullptr || read_declined_block(r, f))
 			continue;
 		enter_group(r, &g, f->type == FIELD_BLOCK ? f->name : f->group);
 		if (g.name != nullptr && !g.is_there)

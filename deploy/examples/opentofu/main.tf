@@ -82,6 +82,7 @@ resource "restapi_object" "web" {
       protocol = "tcp"
       port     = 80
       dips     = [for dip in values(local.backends) : { dip = dip, port = 8080, weight = 1 }]
+      probe    = { type = "tcp", interval_ms = 2000, timeout_ms = 1000, up = 2, down = 2 }
     }]
   })
 

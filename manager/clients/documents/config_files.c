@@ -142,7 +142,11 @@ static int add_vip(struct intake *in, json_t *root, const char *path, struct err
 	set->vips = vips;
 	in->deferred[set->n_vips] = prefixes;
 	set->vips[set->n_vips++] = (struct config_vip){
-		.config = config, .file = set->n_files - 1, .lacks_address = lacks_address, .asks_pool = vip_is_unplaced(config)
+		.config = config,
+		.file = set->n_files - 1,
+		.lacks_address = lacks_address,
+		.asks_pool = vip_is_unplaced(config),
+		.omitted_probes = omitted_probes_find(root, config),
 	};
 	add_warnings(set, &vip_record, root, path);
 	in->census.n_vips++;

@@ -15,6 +15,7 @@
 #include "common/model/objects/store.h"
 #include "common/model/settings.h"
 #include "common/model/vip.h"
+#include "manager/clients/documents/omitted_probes.h"
 #include "manager/clients/documents/settings_json.h"
 
 struct config_vip {
@@ -22,6 +23,7 @@ struct config_vip {
 	uint32_t file; // index
 	bool lacks_address; // its document has no "vip": the address is a stand-in, until vip_choice.h replaces it
 	bool asks_pool; // its document has a name in place of "vip": it is unplaced, until named_vips.h finds its address
+	struct omitted_probes omitted_probes; // the configuration lacks them, until they are filled in
 };
 
 struct config_set {

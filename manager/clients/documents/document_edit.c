@@ -48,6 +48,26 @@ static bool is_map(const json_t *schema)
 	return json_object_get(schema, "additionalProperties") != nullptr;
 }
 
+// Returns true for a block that the type "none" turns off, such as a probe.
+static bool may_be_declined(const json_t *schema)
+{
+	const json_t *types = json_object_get(schema_of_field(schema, "type"), "enum");
+	for (size_t i = 0; i < json_array_size(types); i++)
+		if (strcmp(json_string_value(json_array_get(types, i)), "none") == 0)
+			return true;
+	return false;
+}
+
+static bool is_declined(const json_t *block)
+{
+	return strcmp(json_get_text(block, "type"), "none") == 0;
+}
+
+static void decline_block(json_t *object, const char *field)
+{
+	json_object_set_new(object, field, json_pack("{s:s}", "type", "none"));
+}
+
 // Returns the name of the only list of objects whose items have this field, or NULL.
 static const char *find_list_with(const json_t *schema, const char *field)
 {
@@ -247,6 +267,11 @@ static int assign_list(const struct assignment *a, json_t *object, const json_t 
 
 static int assign_field(const struct assignment *a, json_t *object, const json_t *schema, const char *field)
 {
+	// Such a block would stay as it is stored if it were merely omitted.
+	if (may_be_declined(schema) && (means_removal(a, schema) || (a->sign == '=' && strcmp(a->text, "none") == 0))) {
+		decline_block(object, field);
+		return 0;
+	}
 	if (means_removal(a, schema)) {
 		json_object_del(object, field);
 		return 0;
@@ -313,7 +338,7 @@ static bool has_target(const struct assignment *a, const json_t *item, const cha
 		return has_choice(value, segment);
 	if (rest[0] == '\0')
 		return a->sign == '-' && has_choice(value, a->text);
-	return value != nullptr;
+	return value != nullptr && !is_declined(value);
 }
 
 // A path like "probe.up" or "dips[10.1.1.11].weight" skips the items without its target, unless no item has it.
@@ -373,7 +398,11 @@ static int edit_block(const struct assignment *a, json_t *object, const json_t *
 {
 	if (!json_is_object(json_object_get(object, field)))
 		json_object_set_new(object, field, json_object());
+	const bool was_declined = is_declined(json_object_get(object, field));
 	const int code = edit_object(a, json_object_get(object, field), schema, path);
+	const bool is_empty = json_object_size(json_object_get(object, field)) == 0;
+	if (may_be_declined(schema) && (is_empty || (!was_declined && is_declined(json_object_get(object, field)))))
+		decline_block(object, field);
 	if (json_object_size(json_object_get(object, field)) == 0)
 		json_object_del(object, field);
 	return code;

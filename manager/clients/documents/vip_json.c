@@ -303,10 +303,22 @@ int vip_json_parse(const char *text, size_t n, struct vip_config **ret_vip, stru
 	return code;
 }
 
+json_t *vip_json_make_probe(const struct probe *probe)
+{
+	json_t *document = json_pack("{s:s}", "type", probe_type_name(probe->type));
+	if (probe->type != PROBE_NONE)
+		fields_json_put(document, &probe_record, probe);
+	return document;
+}
+
 json_t *vip_json_make(const struct vip_config *vip)
 {
 	json_t *document = json_object();
 	fields_json_put(document, &vip_record, vip);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (vip->endpoints[i].probe.type == PROBE_NONE)
+			json_object_set_new(json_array_get(json_object_get(document, "endpoints"), i), "probe",
+			                    vip_json_make_probe(&vip->endpoints[i].probe));
 	if (vip_is_unplaced(vip)) {
 		json_object_del(document, "vip");
 		json_object_set_new(document, "family", json_sprintf("ipv%d", family_of(&vip->vip)));

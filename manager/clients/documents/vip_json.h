@@ -43,3 +43,7 @@ NODISCARD int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n,
 
 // The document, for json_decref; NULL when memory is short.
 json_t *vip_json_make(const struct vip_config *vip);
+
+// Returns the value of an endpoint's "probe". It has the type "none" if there is no probe, since an omitted one means
+// something else (omitted_probes.h).
+json_t *vip_json_make_probe(const struct probe *probe);

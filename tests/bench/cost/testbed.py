@@ -117,7 +117,7 @@ class Testbed:
         with tempfile.TemporaryDirectory(prefix="ananta-") as directory:
             for i, (vip, backends) in enumerate(vips.items()):
                 dips = [{"dip": str(backend), "port": PORT} for backend in backends]
-                endpoints = [{"name": protocol, "protocol": protocol, "port": PORT, "dips": dips} for protocol in protocols]
+                endpoints = [{"name": protocol, "protocol": protocol, "probe": "none", "port": PORT, "dips": dips} for protocol in protocols]
                 document: dict[str, object] = {"vip": str(vip), "tenant": "bench", "endpoints": endpoints, **fields}
                 pathlib.Path(directory, f"{i}.json").write_text(json.dumps(document), encoding="utf-8")
             self.lab.control().anantactl("apply", "-f", directory, f"--wait={TIMEOUT_S}", timeout_s=2 * TIMEOUT_S)

@@ -67,7 +67,8 @@ class Site:
         return self.spawn(name, PROGRAMS / f"ananta-{role}", "--config", path)
 
     def add_vip(self, vip: IPv4Address, dips: list[IPv4Address]) -> None:
-        endpoint = {"name": "web", "protocol": "tcp", "port": VIP_PORT, "passive_health": False, "dips": [{"dip": str(dip), "port": DIP_PORT} for dip in dips]}
+        endpoint = {"name": "web", "protocol": "tcp", "probe": "none", "port": VIP_PORT, "passive_health": False,
+                    "dips": [{"dip": str(dip), "port": DIP_PORT} for dip in dips]}
         self.anantactl("vip", "apply", "-f", "-", "--wait=60", stdin=json.dumps({"vip": str(vip), "tenant": "bench", "endpoints": [endpoint]}))
 
     def last_words(self) -> str:

@@ -5,7 +5,7 @@ import pathlib
 import subprocess
 import tempfile
 
-from harness import REPOSITORY, LabTest, dip, eventually
+from harness import NO_PROBE, REPOSITORY, LabTest, dip, eventually
 
 EXAMPLES = pathlib.Path(REPOSITORY, "deploy", "examples", "services")
 VMS = ["vm1-1", "vm2-1"]  # the DIPs of the examples
@@ -62,7 +62,7 @@ class ServersTest(LabTest):
 
     def apply_probed(self, document):
         """Returns when routers know the VIP and each of its probes has succeeded. `dip list` calls a DIP healthy before its first result, too."""
-        probed = {row["dip"] for endpoint in document["endpoints"] if "probe" in endpoint for row in endpoint["dips"]}
+        probed = {row["dip"] for endpoint in document["endpoints"] if endpoint.get("probe", NO_PROBE) != NO_PROBE for row in endpoint["dips"]}
         hosts = {f"host{vm[2]}": dip(vm) for vm in VMS if dip(vm) in probed}
         before = {host: self.wait_counters(host, lambda c: c["probe_targets"] == 0, "has no probes of earlier tests") for host in hosts}
         self.lab.anantactl("vip", "apply", "--wait", "-f", "-", stdin=json.dumps(document))

@@ -24,11 +24,13 @@ static json_t *make_path(const struct vip_config *vip)
 }
 
 // Takes the VIP.
-static enum status vip_submit(struct cli *cli, struct vip_config *vip, json_t **ret_result)
+static enum status vip_submit(struct cli *cli, struct vip_config *vip, const struct omitted_probes *omitted,
+                              json_t **ret_result)
 {
 	struct api_call call;
 	json_t *args = json_pack("{s:o, s:o, s:b}", "vip", make_path(vip), "document", vip_json_make(vip), "take_over",
 	                         (int)options_has(cli->options, "--take-over"));
+	omitted_probes_erase(omitted, json_object_get(args, "document"));
 	vip_config_destroy(vip);
 	if (cli_put_number(cli, "--if-version", "if_version", args) != STATUS_DONE) {
 		json_decref(args);
@@ -52,13 +54,14 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 	                    !set.has_pools && !set.has_settings;
 	if (!is_one && !options_has(cli->options, "--if-version"))
 		return apply_set(cli, &set);
+	const struct omitted_probes omitted = is_one ? set.vips[0].omitted_probes : (struct omitted_probes){};
 	struct vip_config *vip = is_one ? set.vips[--set.n_vips].config : NULL;
 	config_set_fini(&set);
 	if (vip == NULL) {
 		cli_complain("vip apply: --if-version is the version of one VIP; `anantactl apply` takes that of the site");
 		return STATUS_USAGE;
 	}
-	status = vip_submit(cli, vip, &result);
+	status = vip_submit(cli, vip, &omitted, &result);
 	return status != STATUS_DONE ? status : change_report(cli, "vip", result);
 }
 

@@ -107,7 +107,7 @@ static bool has_probe(const json_t *document)
 {
 	const json_t *endpoints = json_object_get(document, "endpoints");
 	for (size_t i = 0; i < json_array_size(endpoints); i++)
-		if (json_given(json_array_get(endpoints, i), "probe") != nullptr)
+		if (strcmp(json_get_text(json_object_get(json_array_get(endpoints, i), "probe"), "type"), "none") != 0)
 			return true;
 	return false;
 }

@@ -214,6 +214,8 @@ static int make_diff(struct apply *a)
 	const struct config_set *set = a->request->set;
 	for (uint32_t i = 0; !a->request->takes_over && i < set->n_vips; i++)
 		named_vips_keep_pool(&a->call->state, set->vips[i].config, a->pool_warnings);
+	for (const struct config_vip *v = set->vips; v < set->vips + set->n_vips; v++)
+		omitted_probes_fill(&v->omitted_probes, store_lookup_vip(&a->call->state, &v->config->vip), v->config);
 	struct config_scope scope = a->request->scope;
 	scope.borrows = a->request->is_dry_run; // after a real change, the documents get their addresses
 	config_diff_fini(&a->diff);

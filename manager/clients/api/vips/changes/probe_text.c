@@ -66,15 +66,12 @@ static int read_probe_suffix(const char *text, json_t *probe, struct error *err)
 
 static int set_probe(const char *text, const json_t *servers, json_t *endpoint, struct error *err)
 {
-	if (strcmp(text, "none") == 0)
-		return 0;
 	char type[32];
 	const char *suffix = text + strcspn(text, ":/");
 	text_format(type, sizeof type, "%.*s", (int)(suffix - text), text);
 	const struct field_word *word = field_word_parse(probe_type_words, type);
 	if (word == nullptr)
-		return error_set(err, ERR_INVALID, "must be \"none\", %s, got \"%.40s\"", FIELD_WORDS_TEXT(probe_type_words),
-		                 text);
+		return error_set(err, ERR_INVALID, "must be %s, got \"%.40s\"", FIELD_WORDS_TEXT(probe_type_words), text);
 	json_t *probe = json_pack("{s:s}", "type", word->text);
 	const int code = strncmp(suffix, "://", 3) == 0 ? read_probe_url(text, servers, probe, err)
 	                                                : read_probe_suffix(suffix, probe, err);

@@ -5,7 +5,7 @@
 
 #include "common/base/error.h"
 
-// Parses a probe's text, and sets the field "probe" in each object of the list `endpoints`, unless the probe is "none".
+// Parses a probe's text, and sets the field "probe" in each object of the list `endpoints`.
 // With `may_be_list` and several endpoints, the text may be a comma-separated list with one item for each endpoint.
 // Otherwise a comma belongs to the path.
 // The keys of `servers` are the names and addresses by which a URL may refer to a backend itself. Errors name the field

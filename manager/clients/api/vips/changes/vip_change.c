@@ -50,12 +50,15 @@ int vip_change_review(struct api_call *call, struct vip_change *c)
 {
 	struct error err = {};
 	TRY(named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err));
-	// If only the context cannot be read, the managers decide without it.
+	// If only the context cannot be read, the managers decide without it. But omitted probes depend on the stored VIP.
 	const int code = fetch_context(call, c, &err);
 	if (code != 0 && code != ERR_TIMEOUT && code != ERR_MALFORMED) {
 		call->err = err;
 		return code;
 	}
+	if (code != 0 && has_address(c) && omitted_probes_has_any(&c->omitted_probes))
+		TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &c->change.key.addr, 0)));
+	omitted_probes_fill(&c->omitted_probes, store_lookup_vip(&call->state, &c->change.key.addr), c->change.vip);
 	TRY(schema_step_from(call->state.schema, call->managers, &(struct change_list){ 1, 1, &c->change },
 	                     &c->submission.schema, &call->err));
 	if (c->pool_warnings != nullptr)

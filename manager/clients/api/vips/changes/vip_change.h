@@ -2,10 +2,12 @@
 #pragma once
 
 #include "manager/clients/api/plan/submit.h"
+#include "manager/clients/documents/omitted_probes.h"
 
 struct vip_change {
 	struct change change; // owned. The key of an unplaced VIP follows its name
 	json_t *pool_warnings; // owned. If it is set, a document without a pool keeps the old one, and this list says so
+	struct omitted_probes omitted_probes; // of its document
 	bool has_expect;
 	struct vip_expect expect;
 	struct submission submission;
@@ -13,7 +15,8 @@ struct vip_change {
 	json_t *warnings; // NULL: none are known
 };
 
-// Prepares a put: resolves the VIP's name to its address, and works out the schema step and the warnings.
+// Prepares a put: resolves the VIP's name to its address, fills in the omitted probes, and works out the schema step
+// and the warnings.
 NODISCARD int vip_change_review(struct api_call *call, struct vip_change *c);
 
 // Adds a warning if a Kubernetes controller owns the VIP. This is for changes that skip vip_change_review. call->state

@@ -23,11 +23,13 @@ static bool is_in_set(const struct config_set *set, const struct ip_addr *addr)
 	return false;
 }
 
-static bool take_equal(const struct vip_choice *c, const struct config_set *set, struct vip_config *vip)
+static bool take_equal(const struct vip_choice *c, const struct config_set *set, const struct config_vip *document)
 {
+	struct vip_config *vip = document->config;
 	struct vip_config placed = *vip;
 	for (uint32_t i = 0; i < c->own.vips.n; i++) {
 		placed.vip = store_vip(&c->own, i)->vip;
+		omitted_probes_fill(&document->omitted_probes, store_vip(&c->own, i), &placed);
 		if (vip_config_equal(&placed, store_vip(&c->own, i)) && !is_in_set(set, &placed.vip)) {
 			vip->vip = placed.vip;
 			return true;
@@ -69,7 +71,7 @@ static int place_all(struct vip_choice *c, struct config_set *set, struct error 
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = set->n_vips; i-- > 0;) { // stand-ins count down, so this is the order of the documents
 		struct vip_config *vip = set->vips[i].config;
-		if (!set->vips[i].lacks_address || take_equal(c, set, vip))
+		if (!set->vips[i].lacks_address || take_equal(c, set, &set->vips[i]))
 			continue;
 		TRY(take_next(c, set, vip, err));
 		c->expects.items[c->expects.n++].vip = vip->vip;

@@ -54,7 +54,7 @@ static json_t *make_endpoint(const char *field, const json_t *endpoints, const c
 	if (strcmp(field, "endpoints") != 0 || first == nullptr || typed_ports_parse(text, &ports, err) != 0)
 		return nullptr;
 	const bool as_is = json_get_flag(first, "as_is");
-	json_t *endpoint = vip_line_make_endpoint(&ports, as_is, true);
+	json_t *endpoint = vip_line_make_endpoint(&ports, as_is);
 	json_t *dips = json_deep_copy(json_object_get(first, "dips"));
 	for (size_t i = 0; i < json_array_size(dips); i++) {
 		json_object_del(json_array_get(dips, i), "port");

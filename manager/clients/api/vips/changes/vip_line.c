@@ -13,8 +13,6 @@
 #include "manager/clients/api/plan/holder_fields.h"
 #include "manager/clients/api/plan/edit.h"
 
-#define EJECT_AFTER 3
-
 struct parser {
 	struct vip_line *line;
 	const json_t *args;
@@ -29,17 +27,7 @@ static json_t *endpoints_of(const struct vip_line *line)
 	return json_object_get(line->document, "endpoints");
 }
 
-// Probes of a VM or of kube-proxy go to the DIP, where an as_is service may not answer. So the connections of such a
-// service's clients show its health instead.
-static void set_default_check(json_t *endpoint, bool as_is)
-{
-	if (as_is)
-		json_object_set_new(endpoint, "eject_after", json_integer(EJECT_AFTER));
-	else
-		json_object_set_new(endpoint, "probe", json_pack("{s:s}", "type", "tcp"));
-}
-
-json_t *vip_line_make_endpoint(const struct typed_ports *typed, bool as_is, bool has_default_check)
+json_t *vip_line_make_endpoint(const struct typed_ports *typed, bool as_is)
 {
 	char ports[ENDPOINT_PORTS_BYTES];
 	const struct endpoint e = { .port = typed->first, .last_port = typed->last };
@@ -47,12 +35,8 @@ json_t *vip_line_make_endpoint(const struct typed_ports *typed, bool as_is, bool
 	const bool is_range = typed->last != 0;
 	const char *protocol = is_tcp ? "tcp" : "udp";
 	endpoint_ports_format(&e, ports);
-	json_t *endpoint =
-		json_pack("{s:o, s:s, s:o, s:b}", "name", json_sprintf("%s-%s", protocol, ports), "protocol", protocol,
-	              is_range ? "ports" : "port", is_range ? json_string(ports) : json_integer(e.port), "as_is", as_is);
-	if (is_tcp && !is_range && has_default_check)
-		set_default_check(endpoint, as_is);
-	return endpoint;
+	return json_pack("{s:o, s:s, s:o, s:b}", "name", json_sprintf("%s-%s", protocol, ports), "protocol", protocol,
+	                 is_range ? "ports" : "port", is_range ? json_string(ports) : json_integer(e.port), "as_is", as_is);
 }
 
 // Adds an endpoint for an item of the form PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL].
@@ -64,8 +48,7 @@ static int take_endpoint(struct parser *p, const char *item)
 	const bool is_tcp = typed.protocol != TRAFFIC_UDP;
 	const bool is_range = typed.last != 0;
 	p->line->targets[json_array_size(endpoints_of(p->line))] = typed.target;
-	json_array_append_new(endpoints_of(p->line), vip_line_make_endpoint(&typed, json_get_flag(p->args, "as_is"),
-	                                                                    json_given(p->args, "probe") == nullptr));
+	json_array_append_new(endpoints_of(p->line), vip_line_make_endpoint(&typed, json_get_flag(p->args, "as_is")));
 	p->has_range |= is_range;
 	p->line->has_targets |= typed.target != 0;
 	p->has_tcp |= is_tcp;

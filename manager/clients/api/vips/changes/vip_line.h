@@ -33,7 +33,7 @@ NODISCARD int vip_line_parse(struct vip_line *line, const json_t *args, struct e
 void vip_line_fini(struct vip_line *line);
 
 // Returns the document of an endpoint with these ports, without its backends.
-json_t *vip_line_make_endpoint(const struct typed_ports *typed, bool as_is, bool has_default_check);
+json_t *vip_line_make_endpoint(const struct typed_ports *typed, bool as_is);
 
 // Adds the servers to the document's endpoints and to its "snat" list. All servers must have addresses by now. Returns
 // ERR_INVALID if a backend is listed twice with different ports.

@@ -15,6 +15,7 @@
 #include "manager/clients/api/plan/edit.h"
 #include "manager/clients/api/plan/holder_fields.h"
 #include "manager/clients/api/plan/versions.h"
+#include "manager/clients/documents/vip_json.h"
 #include "manager/clients/documents/vip_network.h"
 
 static bool is_chosen(const json_t *args, const struct endpoint *e)
@@ -75,24 +76,16 @@ static void keep_fields(const json_t *before, json_t *probe)
 		json_object_set(probe, of_one_type[i], json_object_get(before, of_one_type[i]));
 }
 
-static json_t *make_probe(const struct probe *probe)
-{
-	json_t *document = json_object();
-	if (probe->type != PROBE_NONE)
-		fields_json_put(document, &probe_record, probe);
-	return document;
-}
-
 static int replace_probe(struct endpoint *e, json_t *probe, json_t *warnings, struct error *err)
 {
 	char subject[2 * NAME_BYTES];
 	struct json_reader r;
-	json_auto_t *before = make_probe(&e->probe);
+	json_auto_t *before = vip_json_make_probe(&e->probe);
 	keep_fields(before, probe);
 	e->probe = (struct probe){};
 	json_reader_init(&r, probe, "probe.", err);
 	fields_json_read(&r, &probe_record, &e->probe);
-	json_auto_t *after = make_probe(&e->probe);
+	json_auto_t *after = vip_json_make_probe(&e->probe);
 	text_format(subject, sizeof subject, "the probe of endpoint %s", e->name);
 	body_warn_of_omissions(subject, before, after, probe, warnings);
 	if (e->eject_after != 0)
@@ -110,7 +103,7 @@ static int set_probes(struct api_call *call, const json_t *args, struct vip_conf
 		if (!is_chosen(args, e))
 			continue;
 		json_t *probe = json_object_get(json_array_get(drafts, n_chosen++), "probe");
-		if (probe == nullptr)
+		if (json_object_size(probe) == 1 && strcmp(json_get_text(probe, "type"), "none") == 0)
 			e->probe = (struct probe){};
 		else if (replace_probe(e, probe, warnings, &call->err) != 0)
 			return api_bad_request(call);

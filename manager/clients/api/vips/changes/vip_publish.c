@@ -21,6 +21,7 @@
 #include "manager/clients/rpc/access_client.h"
 #include "manager/clients/rpc/network_cache.h"
 #include "manager/clients/documents/document_diff.h"
+#include "manager/clients/documents/omitted_probes.h"
 #include "manager/clients/documents/vip_json.h"
 #include "manager/clients/documents/vip_network.h"
 
@@ -223,6 +224,12 @@ static void keep_pool(struct publication *p)
 		return;
 	memcpy(p->vip->pool, old->pool, sizeof p->vip->pool);
 	json_object_set_new(p->line.document, "pool", json_string(old->pool));
+}
+
+static void fill_probes(struct publication *p)
+{
+	const struct omitted_probes omitted = omitted_probes_find(p->line.document, p->vip);
+	omitted_probes_fill(&omitted, find_namesake(&p->call->state, p->vip), p->vip);
 }
 
 static bool has_server_as_backend(const struct store *state, const struct vip_line *line)
@@ -437,6 +444,7 @@ static int attempt_publication(struct api_call *call, json_t *args, json_t **ret
 	TRY(fetch_objects(call, &p.line));
 	TRY(complete_document(&p));
 	keep_pool(&p);
+	fill_probes(&p);
 	choose_assignment(&p);
 	TRY(compare_with_stored(&p));
 	warn_of_consoles(&p);

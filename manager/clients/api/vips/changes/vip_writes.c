@@ -32,6 +32,7 @@ static int read_document(struct api_call *call, json_t *document, struct vip_cha
 	if (c->change.vip->network[0] != '\0')
 		TRY(map_to_dips(call, c->change.vip));
 	c->change.key = object_key_of(OBJECT_VIP, c->change.vip);
+	c->omitted_probes = omitted_probes_find(document, c->change.vip);
 	return 0;
 }
 
@@ -48,6 +49,7 @@ static int put_document(struct api_call *call, json_t *args, struct vip_change *
 	call->is_created = versions_find_effect(call->client, &c->change.key.addr, &c->submission, read_version,
 	                                        !c->is_new) == PUT_CREATED;
 	body_warn(&vip_record, document, *ret_result);
+	omitted_probes_add(c->change.vip, document); // an edit reports how its document has changed
 	return 0;
 }
 

@@ -50,7 +50,8 @@ const isListOf = (list, isValid) => Array.isArray(list) && list.every((item) => 
 
 /** @param {any} endpoint */
 const isEndpoint = ({ protocol, probe, dips }) =>
-  typeof protocol === "string" && isObject(probe ?? {}) && isListOf(dips, ({ dip }) => typeof dip === "string");
+  typeof protocol === "string" && (probe === "none" || isObject(probe ?? {}))
+  && isListOf(dips, ({ dip }) => typeof dip === "string");
 
 /** @param {string} text @returns {Vip | undefined} undefined unless the form can show it */
 export function parseVip(text) {
@@ -129,7 +130,7 @@ export function addEndpoint({ endpoints = [], ...rest }) {
     port = port === 80 ? 443 : Math.max(8080, port + 1);
   }
   const dips = (endpoints.at(-1)?.dips ?? []).map(({ dip, backup }) => ({ dip, port, ...(backup && { backup }) }));
-  const added = { name: nameOf(port), protocol: "tcp", port, probe: { type: "tcp" }, dips };
+  const added = { name: nameOf(port), protocol: "tcp", port, dips };
   return { ...rest, endpoints: [...endpoints, added] };
 }
 
@@ -173,12 +174,12 @@ export function withProtocol(endpoint, protocol) {
 /**
  * Drops the fields that the type refuses. The arrow keys pass through other types, so the stored probe's fields come
  * back.
- * @param {Endpoint} endpoint @param {string} type empty for no probe @param {Endpoint | undefined} stored
+ * @param {Endpoint} endpoint @param {string} type empty omits the probe @param {Endpoint | undefined} stored
  */
 export function withProbeType(endpoint, type, stored) {
-  if (!type) return withFields(endpoint, { probe: undefined });
+  if (!type || type === "none") return withFields(endpoint, { probe: type ? { type } : undefined });
   /** @param {Probe | undefined} probe */
-  const accepted = (probe) => Object.entries(probe ?? {}).filter(([name]) =>
+  const accepted = (probe) => Object.entries(probe?.type ? probe : {}).filter(([name]) =>
     PROBE_FIELDS[type]?.includes(name) || !Object.values(PROBE_FIELDS).flat().includes(name));
   const fields = Object.fromEntries([...accepted(stored?.probe), ...accepted(endpoint.probe)]);
   return { ...endpoint, probe: { ...fields, type } };

@@ -25,7 +25,7 @@ const PROTOCOLS = { tcp: "TCP", udp: "UDP", any: "Other protocols" };
 const CLIENTS = { public: "Anybody", private: "Members only" };
 const BALANCES = { hash: "By hash", load: "By load" };
 const PROBES = {
-  "": "None", tcp: "TCP", http: "HTTP", https: "HTTPS", tls: "TLS", grpc: "gRPC", grpcs: "gRPC over TLS", udp: "UDP",
+  none: "None", tcp: "TCP", http: "HTTP", https: "HTTPS", tls: "TLS", grpc: "gRPC", grpcs: "gRPC over TLS", udp: "UDP",
   dns: "DNS", ntp: "NTP",
 };
 /** The label and the placeholder. @type {Record<string, string[] | undefined>} */
@@ -170,10 +170,11 @@ export class Form extends Fields {
    */
   #probe(endpoint, path, change, stored) {
     const { probe } = endpoint;
+    const chosen = probe ? probe.type ?? "none" : "";
     return h("div.inputs", {},
-      this.select("Probe", `${path}.probe.type`, probe?.type ?? "", PROBES, (type) =>
+      this.select("Probe", `${path}.probe.type`, chosen, { "": stored ? "Unchanged" : "Default", ...PROBES }, (type) =>
         change(withProbeType(endpoint, type, stored))),
-      probe && ["port", ...(PROBE_FIELDS[probe.type] ?? [])].map((name) => {
+      probe && chosen !== "none" && ["port", ...(PROBE_FIELDS[probe.type] ?? [])].map((name) => {
         const [title, placeholder] = PROBE_INPUTS[name] ?? [];
         /** @type {Change} */
         const set = (text) =>

@@ -14,7 +14,7 @@
 static struct cluster cluster;
 
 static const char shop[] = "{ \"vip\": \"203.0.113.10\", \"tenant\": \"shop\", \"endpoints\": [ { \"name\": \"web\", "
-						   "\"protocol\": \"tcp\", \"port\": 80, "
+						   "\"protocol\": \"tcp\", \"port\": 80, \"probe\": \"none\", "
 						   "\"dips\": [ { \"dip\": \"10.1.1.11\", \"port\": 8080 } ] } ] }";
 
 static void begin(void)

@@ -81,8 +81,8 @@ START_TEST(a_replacement_names_what_it_drops)
 {
 	begin();
 	RUN(CREATE "--labels env=prod --when-all-down refuse --probe http/healthz", UNSERVED, "created");
-	RUN(CREATE "--replace", UNSERVED, "omitted labels, when_all_down\n", "endpoint tcp-80 is replaced",
-	    "omitted probe\n");
+	RUN(CREATE "--replace", UNSERVED, "omitted labels, when_all_down\n");
+	RUN("ctl vip show web -o json", 0, "/healthz");
 	RUN("! " CREATE "--replace --labels env=test --probe http 2>&1 | grep omitted", 0, "");
 #define ATTACH "ctl host attach host1 --name vm2 --dip 10.1.1.12 --interface vm2 "
 	RUN(ATTACH "--tenant shop --dns 10.0.0.53 --gateway 10.1.1.1/24", 0, "attached");

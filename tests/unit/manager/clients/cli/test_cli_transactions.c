@@ -16,7 +16,7 @@ static struct cluster cluster;
 	"echo "                                                                                                        \
 	"\"{\\\"vip\\\":\\\"203.0.113.$a\\\",\\\"tenant\\\":\\\"${T:-shop}\\\",\\\"endpoints\\\":[{\\\"name\\\":"      \
 	"\\\"web\\\",\\\"protocol\\\":\\\"tcp\\\",\\\"port\\\":80,"                                                    \
-	"\\\"dips\\\":[$l]}]}\"; }; cd $DIR; "
+	"\\\"probe\\\":\\\"none\\\",\\\"dips\\\":[$l]}]}\"; }; cd $DIR; "
 
 static void begin(void)
 {

@@ -1,6 +1,7 @@
 // `anantactl vip create` against a real manager. There is no mux, so each wait runs out; tests/lab/test_as_is.py has muxes.
 #include "tests/support/suite.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "tests/unit/manager/cluster.h"
@@ -34,7 +35,7 @@ START_TEST(wrong_options_are_named)
 	PLAN("--port 80 --to vm1,", 2, "--to: an item of the list is empty");
 	PLAN("--port 80 --to 2001:db8:1::11:80", 2, "[ADDRESS]:PORT");
 	PLAN("--port 80 --to 10.1.1.256", 2, "--to: ");
-	PLAN("--port 80 --to vm1 --probe ping", 2, "--probe: must be \"none\", \"tcp\"");
+	PLAN("--port 80 --to vm1 --probe ping", 2, "--probe: must be \"tcp\"");
 	PLAN("--port 80 --to vm1 --labels a=1,a=2", 2, "--labels: \"a\" is given twice");
 	PLAN("--port 80 --to vm1:8080 --as-is --address 192.0.2.1", 2, "must be 80 or left out");
 	PLAN("--port 80 --to $(seq -s, -f '[2001:db8::%g]' 4096) --address 2001:db8:f::1", 1, "no backend has");
@@ -72,11 +73,11 @@ START_TEST(several_ports_are_mapped_and_each_has_its_probe)
 	CHECK_RUN("ctl pool create default 192.0.2.1-192.0.2.9", 0, "created");
 #define SHOW "ctl vip show web -o json | jq -c '[.endpoints[] | [.port, .dips[].port, .probe.type, .probe.path]]'"
 	CREATE("web --port 80:8080,443:8443,53:5353/udp,22 --to vm1,vm2", 3, "created");
-	CHECK_RUN(SHOW, 0, "[80,8080,8080,\"tcp\",", "[443,8443,8443,\"tcp\",", "[53,5353,5353,null,",
+	CHECK_RUN(SHOW, 0, "[80,8080,8080,\"tcp\",", "[443,8443,8443,\"tcp\",", "[53,5353,5353,\"none\",",
 	          "[22,22,22,\"tcp\",");
 	PLAN("--port 80:8080 --port 443:8443/tcp --port 53:5353/udp,22 --to vm1,vm2", 0, "1 unchanged");
 	CREATE("web --replace --port 80:8080,443:8443,25 --to vm1 --probe http/healthz,tls,none", 3, "replaced");
-	CHECK_RUN(SHOW, 0, "[80,8080,\"http\",\"/healthz\"]", "[443,8443,\"tls\",", "[25,25,null,");
+	CHECK_RUN(SHOW, 0, "[80,8080,\"http\",\"/healthz\"]", "[443,8443,\"tls\",", "[25,25,\"none\",");
 	CREATE("web --replace --port 80,443 --to vm1:8080 --probe http/a,tcp", 3, "replaced");
 	CHECK_RUN(SHOW, 0, "[80,8080,\"http\",\"/a,tcp\"]", "[443,8080,\"http\",\"/a,tcp\"]");
 	CHECK_RUN("ctl gateway set console --url https://10.1.1.12:8443", 0, "");
@@ -185,6 +186,71 @@ START_TEST(vip_set_reads_a_probe_as_vip_create_does)
 }
 END_TEST
 
+// Pipes a document to the next command. The fields are those of its only endpoint with a single TCP port.
+#define DOCUMENT(fields)                                                                               \
+	"jq -n '{vip: \"192.0.2.1\", tenant: \"shop\", name: \"web\", endpoints: ["                        \
+	"{name: \"dns\", protocol: \"udp\", port: 53, dips: [{dip: \"10.1.1.11\", port: 53}]}, "           \
+	"{name: \"web\", protocol: \"tcp\", port: 80, dips: [{dip: \"10.1.1.11\", port: 80}]" fields "}, " \
+	"{name: \"ftp\", protocol: \"tcp\", ports: \"5000-5999\", dips: [{dip: \"10.1.1.11\"}]}]}' | "
+#define CHECKS_ARE(words)                                                                                             \
+	CHECK_RUN("ctl vip show web -o json | jq -r '[.endpoints[] | .eject_after // .probe.type] | \"<\" + join(\" \") " \
+	          "+ \">\"'",                                                                                             \
+	          0, "<" words ">")
+
+START_TEST(an_omitted_probe_is_the_default_of_a_new_endpoint_and_keeps_that_of_a_stored_one)
+{
+	static const char *const commands[] = { "vip apply", "apply" };
+	begin();
+	for (size_t i = 0; i < countof(commands); i++) {
+		setenv("APPLY", commands[i], 1);
+#define APPLY(fields, ...) \
+	CHECK_RUN(DOCUMENT(fields) "ctl $APPLY -f - -o json | jq -r '\"<\" + .result'", 0, __VA_ARGS__)
+		APPLY("", "<applied");
+		CHECKS_ARE("tcp none none");
+		APPLY("", "<unchanged");
+		APPLY(", probe: {type: \"tcp\"}", "<unchanged");
+		APPLY(", probe: {type: \"http\"}", "<applied");
+		APPLY("", "<unchanged");
+		CHECK_RUN(DOCUMENT("") "ctl vip plan -f -", 0, "1 unchanged");
+		APPLY(", eject_after: 5", "<applied");
+		CHECKS_ARE("5 none none");
+		APPLY(", probe: \"none\"", "<applied");
+		APPLY("", "<unchanged");
+		CHECK_RUN("d=$(ctl export -o json) && ctl vip delete web && echo \"$d\" | ctl $APPLY -f -", 0, "");
+		CHECKS_ARE("none none none");
+		CHECK_RUN("ctl vip delete web", 0, "deleted");
+		APPLY(", as_is: true", "<applied");
+		APPLY(", as_is: true", "<unchanged");
+		CHECKS_ARE("3 none none");
+		CHECK_RUN("ctl vip delete web", 0, "deleted");
+	}
+	CHECK_RUN(DOCUMENT(", probe: {type: \"none\", up: 3}") "ctl vip apply -f -", 2, "takes no other field");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(an_edit_declines_a_probe_or_adds_the_default)
+{
+	static const char *const removals[] = { "probe=none", "probe=-", "probe.type=none", "--probe none" };
+	begin();
+	CREATE("web --address 192.0.2.1 --port 80,53/udp --to vm1", 3, "created");
+	for (size_t i = 0; i < countof(removals); i++) {
+		setenv("REMOVAL", removals[i], 1);
+		CHECK_RUN("ctl vip set web $REMOVAL", 0, "applied");
+		CHECKS_ARE("none none");
+		CHECK_RUN("ctl vip set web endpoints.tcp-80.probe.type=http && ctl vip set web probe.up=3", 0, "applied");
+		CHECKS_ARE("http none");
+	}
+	CHECK_RUN("ctl vip set web endpoints+=81 'endpoints+={name: x, protocol: tcp, port: 82, dips: []}'", 0, "applied");
+	CHECKS_ARE("http tcp tcp none");
+	CREATE("web --replace --address 192.0.2.1 --port 80,83 --to vm2", 3, "replaced");
+	CHECKS_ARE("http tcp");
+	CHECK_RUN("ctl vip add-backend web vm1 --dry-run -o json | jq '.plan.vips[0].endpoints[0].buckets_moved > 0'", 0,
+	          "true");
+	cluster_end(&cluster);
+}
+END_TEST
+
 #define FAILOVER_IS(fields)                                                                                           \
 	CHECK_RUN("ctl -o json vip show db | jq -r '[.serve, .prefer, .on_failover, .self_source] | \"<\" + join(\",\") " \
 	          "+ \">\"'",                                                                                             \
@@ -241,5 +307,6 @@ END_TEST
 SUITE_MAIN("vip create", as_is_assigns_the_address_on_servers_unless_told_otherwise,
            each_option_of_failover_changes_only_its_field, all_ports_and_snat_need_no_document,
            the_name_may_have_a_tenant_which_chooses_among_namesakes, vip_set_reads_a_probe_as_vip_create_does,
-           wrong_options_are_named, the_cluster_supplies_pool_family_servers_and_tenant,
+           wrong_options_are_named, an_omitted_probe_is_the_default_of_a_new_endpoint_and_keeps_that_of_a_stored_one,
+           an_edit_declines_a_probe_or_adds_the_default, the_cluster_supplies_pool_family_servers_and_tenant,
            several_ports_are_mapped_and_each_has_its_probe, a_vip_is_created_once_and_replaced_only_on_request)

@@ -153,7 +153,7 @@ static void print_page(FILE *out)
 {
 	fputs("# The VIP document\n\n"
 	      "`anantactl vip apply -f FILE` replaces a VIP's whole configuration, so omitted fields return to their "
-	      "defaults. "
+	      "defaults, except `probe`. "
 	      "`anantactl vip show VIP -o json` prints the document of a VIP, with a `status` that `vip apply` ignores. "
 	      "Unknown fields are "
 	      "refused. Smaller documents are in `deploy/examples`. This one has all fields that can be combined:\n",

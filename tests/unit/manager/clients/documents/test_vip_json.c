@@ -166,7 +166,7 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		  "snat: endpoint \"r\" (all) leaves no port to lease" },
 		{ PROBE(""), "endpoints[0].probe.type: is missing" },
 		{ PROBE("\"type\":\"icmp\""), "endpoints[0].probe.type: must be \"tcp\", \"http\", \"udp\", \"dns\", \"ntp\", "
-		                              "\"tls\", \"https\", \"grpc\" or \"grpcs\", got \"icmp\"" },
+		                              "\"tls\", \"https\", \"grpc\", \"grpcs\" or \"none\", got \"icmp\"" },
 		{ PROBE("\"type\":\"tcp\",\"send\":\"a\""), "endpoints[0].probe.send: belongs to probes of type \"udp\"" },
 		{ PROBE("\"type\":\"udp\",\"send\":\"\\\\x0\""), "endpoints[0].probe.send: must be printable ASCII" },
 		{ PROBE("\"type\":\"udp\",\"expect_data\":\"a\\\\\""), "probe.expect_data: must be printable ASCII" },
