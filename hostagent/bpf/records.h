@@ -26,6 +26,7 @@ struct {
 struct handover_state {
 	__u64 cursor; // the position of the next report
 	__u64 until_ns; // that agent has fetched the remapped flows, and would not know a new one
+	__u64 least_hold; // that agent has no flows, and wants each record from this hold on; 0: it has its flows
 };
 
 struct {

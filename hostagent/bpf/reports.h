@@ -40,13 +40,17 @@ static __always_inline bool is_group_dirty(const struct flow *f)
 }
 
 // Returns true if a flow is alive, and its record does not follow from the flow table: it is remapped or direct, or an
-// established connection that the worker has forgotten. A flood leaves no such record.
+// established connection that the worker has forgotten. A flood leaves no such record. If the next agent has lost the
+// flow table, no record follows from it.
 static __always_inline bool needs_handover(const struct flow *f)
 {
 	const struct shared_record *r = f->record;
+	const struct handover_state *h = find_handover();
 	if (f->block->slots[slot_of(f->place)].tag == 0 || r->is_of_vm || !is_alive(f))
 		return false;
 	if (r->remap != 0)
+		return true;
+	if (h != nullptr && h->least_hold != 0 && r->hold >= h->least_hold && !r->is_direct)
 		return true;
 	return r->hold != HOLD_LOOSE && (r->is_direct || r->is_forgotten);
 }
@@ -164,6 +168,7 @@ static __always_inline void answer_request(struct __sk_buff *skb)
 	struct cache_control *control = find_control_block();
 	struct handover_state *h = find_handover();
 	__u16 format = 0;
+	__u16 traits = 0;
 	__u64 index = 0;
 	if (h != nullptr && LOAD(skb, offsetof(struct cache_request, format), &format) &&
 	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
@@ -176,6 +181,9 @@ static __always_inline void answer_request(struct __sk_buff *skb)
 			return;
 		if (format == CACHE_RECORD_FORMAT) {
 			h->until_ns = coarse_now_ns() + HANDOVER_NS;
+			h->least_hold = 0;
+			if (LOAD(skb, offsetof(struct cache_request, report.traits), &traits) && (traits & CACHE_ESTABLISHED) != 0)
+				h->least_hold = index < OPTIONAL_REPORTS_MAX ? HOLD_LOOSE : HOLD_BUSY;
 			if (put_next_report(skb, END_OF_RECORDS))
 				return;
 		}

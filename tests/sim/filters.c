@@ -99,19 +99,21 @@ void filters_follow_store(struct filters *f, const struct store *store)
 		CHECK(address_sets_follow_muxes(&f->steering, store));
 }
 
-static void fetch_reports(struct filters *f, struct filters *earlier)
+static void fetch_reports(struct filters *f, struct filters *earlier, uint16_t format, uint16_t traits)
 {
 	for (uint32_t i = 0;; i++) {
-		struct cache_request q = { .ether_type = be16_from(CACHE_REQUEST_TYPE),
-			                       .format = CACHE_REPORT_FORMAT,
-			                       .index = i,
-			                       .report.traits = CACHE_OF_VM };
+		struct cache_request q = {
+			.ether_type = be16_from(CACHE_REQUEST_TYPE), .format = format, .index = i, .report.traits = traits
+		};
 		struct native_frame frame = { .skb.len = sizeof q, .data = (uint8_t *)&q, .capacity = sizeof q };
 		(void)filters_run(earlier, FILTER_SEND, &frame);
 		CHECK(frame.target.ifindex == LINK_AGENT);
 		if (q.format == 0)
 			return;
-		reply_tables_restore_report(&f->steering.replies, &q.report);
+		if (format == CACHE_RECORD_FORMAT)
+			reply_tables_restore_record(&f->steering.replies, &q.report);
+		else
+			reply_tables_restore_report(&f->steering.replies, &q.report);
 		f->sim->stats.reports_fetched++;
 	}
 }
@@ -139,8 +141,11 @@ void filters_inherit(struct filters *f, const struct flow_table *flows, struct f
 {
 	if (!f->sim->options.has_vms && !sim_is_sabotaged(f->sim, "no-restore"))
 		restore_flows(f, flows);
-	if (earlier != NULL && !sim_is_sabotaged(f->sim, "no-fetch"))
-		fetch_reports(f, earlier);
+	if (earlier == NULL || sim_is_sabotaged(f->sim, "no-fetch"))
+		return;
+	fetch_reports(f, earlier, CACHE_REPORT_FORMAT, CACHE_OF_VM);
+	if (flows->n_flows == 0)
+		fetch_reports(f, earlier, CACHE_RECORD_FORMAT, CACHE_ESTABLISHED);
 }
 
 void filters_empty_by_chance(struct filters *f, struct flow_cache *cache)

@@ -14,12 +14,12 @@ enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends
 
 // Requests one report from the filter. The request is addressed to the machine's own MAC address, so it never reaches
 // the wire, whichever version the filter has.
-static bool request_report(int fd, const uint8_t mac[6], uint16_t format, uint64_t index,
+static bool request_report(int fd, const uint8_t mac[6], uint16_t format, uint16_t traits, uint64_t index,
                            struct cache_report *ret_report)
 {
 	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = format, .index = index };
 	memcpy(q.macs, mac, 6);
-	q.report.traits = CACHE_OF_VM; // without this, the filters of 0.7.0 omit the flows of VMs
+	q.report.traits = traits | CACHE_OF_VM; // without this, the filters of 0.7.0 omit the flows of VMs
 	if (send(fd, &q, sizeof q, 0) != sizeof q || recv(fd, &q, sizeof q, 0) != sizeof q || q.format == 0)
 		return false;
 	*ret_report = q.report;
@@ -51,7 +51,9 @@ uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const u
 	uint32_t n = 0;
 	if (fd < 0 || !listen_for_answers(fd, port_index))
 		return 0;
-	for (; request_report(fd, mac, format, n, &report); n++) {
+	// With this trait, the filters also report the records that the flow table would explain.
+	const uint16_t traits = format == CACHE_RECORD_FORMAT && s->replies.has_no_flows ? CACHE_ESTABLISHED : 0;
+	for (; request_report(fd, mac, format, traits, n, &report); n++) {
 		if (format == CACHE_RECORD_FORMAT)
 			reply_tables_restore_record(&s->replies, &report);
 		else

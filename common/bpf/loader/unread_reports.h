@@ -9,7 +9,8 @@
 #include "common/bpf/loader/filter_set.h"
 
 // Fetches the reports of one format from the filter behind this port, and restores their connections. That filter opens
-// no flows from then on. Returns the number of reports.
+// no flows from then on. With s->replies.has_no_flows, CACHE_RECORD_FORMAT fetches all its records.
+// Returns the number of reports.
 uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6], uint16_t format);
 
 // Returns the number of the machine's own connections whose client port the filters behind this port still change

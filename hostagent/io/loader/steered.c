@@ -100,7 +100,10 @@ void steered_restore_flows(struct filter_set *s, const struct node_config *node,
 {
 	struct tcp_sockets unacknowledged;
 	struct error err = {};
-	if (s == nullptr || flows->n_flows == 0)
+	if (s == nullptr)
+		return;
+	s->replies.has_no_flows = flows->n_flows == 0;
+	if (s->replies.has_no_flows)
 		return;
 	if (netlink_list_unacknowledged(&unacknowledged, &err) != 0)
 		log_warn("sockets-unknown", "text=\"%s; connections that are closing may lose their last segments\"", err.text);

@@ -569,6 +569,7 @@ static void fetch_records(struct filter_set *next)
 {
 	for (uint64_t i = 0;; i++) {
 		struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = CACHE_RECORD_FORMAT, .index = i };
+		q.report.traits = next != NULL && next->replies.has_no_flows ? CACHE_ESTABLISHED : 0;
 		LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = &q, .data_size_in = sizeof q, .data_out = &q,
 		            .data_size_out = sizeof q);
 		ck_assert_int_eq(bpf_prog_test_run_opts(filter_set.filters[FILTER_SEND].fd, &run), 0);
@@ -693,6 +694,22 @@ START_TEST(a_connection_that_the_worker_has_forgotten_keeps_its_record_across_a_
 	expect_reply(false, IP_PROTO_TCP, 2000, 2000, TCP_ACK);
 }
 
+START_TEST(the_records_outlast_a_lost_flow_table)
+{
+	load(false);
+	(void)open_from(false, IP_PROTO_TCP, 2000);
+	struct filter_set earlier = filter_set;
+	load(false);
+	struct filter_set next = filter_set;
+	next.replies.has_no_flows = true;
+	filter_set = earlier;
+	fetch_records(&next);
+	filter_set_fini(&filter_set);
+	filter_set = next;
+	expect_reply(false, IP_PROTO_TCP, 2000, 2000, TCP_ACK);
+}
+END_TEST
+
 START_TEST(a_pods_reply_to_a_remapped_direct_connection_leaves_from_the_machine)
 {
 	load(false);
@@ -732,6 +749,7 @@ int main(void)
 		errors_about_a_remapped_flow_have_the_port_that_their_receiver_knows,
 		a_new_remap_waits_while_the_next_agent_takes_over,
 		a_connection_that_the_worker_has_forgotten_keeps_its_record_across_a_restart,
+		the_records_outlast_a_lost_flow_table,
 		a_pods_reply_to_a_remapped_direct_connection_leaves_from_the_machine,
 		random_bytes_to_and_from_the_machine_pass_unchanged,
 		a_pods_reply_belongs_to_the_delivery_that_it_acknowledges,
