@@ -59,6 +59,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/owners.c
   core/path/conntrack/passing.c
   core/path/conntrack/pinning.c
+  core/path/conntrack/recovery.c
   core/path/conntrack/review.c
   core/path/conntrack/room.c
   core/path/conntrack/unanswered.c
@@ -110,6 +111,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/resolve/other_port.c
   core/path/resolve/outbound.c
   core/path/resolve/plain.c
+  core/path/resolve/recovered.c
   core/path/resolve/routed.c
   core/path/resolve/self_call.c
   core/path/resolve/special.c

@@ -461,7 +461,7 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	if (l->agent.cache != NULL)
 		update_cache(l);
 	loop_tend(l, now);
-	if (__builtin_expect(l->agent.idle_resets.n > 0, 0))
+	if (__builtin_expect(l->agent.idle_resets.n + l->agent.recovery.n_queued > 0, 0))
 		loop_send_resets(l);
 	loop_submit_ready(l);
 	n += agent_renew_pins(&l->agent);

@@ -35,6 +35,16 @@ for _ in range(2):
     print(connection.getresponse().read().decode(), end="")
     signal.sigwait([signal.SIGUSR1])
 """
+POOL_ASKS_TWICE = """
+import http.client, signal, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+pool = [http.client.HTTPConnection(sys.argv[1], 80, timeout=60) for _ in range(40)]
+for _ in range(2):
+    for connection in pool:
+        connection.request("GET", "/")
+    print(*(connection.getresponse().read().decode().strip() for connection in pool))
+    signal.sigwait([signal.SIGUSR1])
+"""
 
 
 def address(server, family=4):
@@ -210,6 +220,17 @@ class Servers(unittest.TestCase):
         for client in clients:
             client.send_signal(signal.SIGUSR1)
         self.assertEqual({client.stdout.readline() for client in clients}, {"server2\n"})
+
+    def test_connections_that_were_balanced_by_load_survive_a_lost_flow_table(self):
+        self.publish(SERVERS, balance="load")
+        nodes = ("client1", "server2")
+        clients = [self.lab.spawn(node, "python3", "-uc", POOL_ASKS_TWICE, vip) for vip in self.vips.values() for node in nodes]
+        servers = [client.stdout.readline() for client in clients]
+        self.assertIn("server2", "".join(servers))
+        self.restart_agent("server2", loses_flows=True)
+        for client in clients:
+            client.send_signal(signal.SIGUSR1)
+        self.assertEqual([client.stdout.readline() for client in clients], servers)
 
     def test_the_views_tell_a_server_from_a_vm(self):
         lab, target = self.lab, f"{self.vips[4]}:80"

@@ -145,7 +145,7 @@ void explained_check_agent(struct sim *s, const struct agent_packet *p)
 		return; // in the place of a connection that is over, whose port is free by then
 	if (e->answer.verdict != verdict_of(p) || strcmp(e->answer.reason, reason) != 0)
 		wrong(s, "an agent", reason[0] != '\0' ? reason : "another verdict");
-	else if (e->answer.verdict == EXPLAIN_DROPPED || e->answer.verdict == EXPLAIN_HELD)
+	else if (p->verdict == AGENT_DROP || e->answer.verdict == EXPLAIN_HELD)
 		return;
 	else if (e->answer.outer.n_packet != n || memcmp(e->answer.outer.packet, p->frame + ETH_BYTES, n) != 0)
 		wrong(s, "an agent", "another packet came out");

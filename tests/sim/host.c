@@ -409,6 +409,22 @@ void host_send_messages(struct sim *s, uint32_t host)
 	}
 }
 
+// Sends the agent's queries to its VMs. `outbound` is that of the packet that has caused them, or NONE.
+static void send_queries(struct sim *s, uint32_t host, uint32_t outbound)
+{
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	for (struct agent_packet ap; agent_next_idle_frame(host_agent(s, host), frame, &ap);) {
+		struct sim_packet *p = packet_take(s);
+		p->offset = PACKET_HEADROOM;
+		p->outbound = outbound;
+		p->n_sent = 0;
+		ap.frame = memcpy(packet_frame(p), ap.frame, ap.len);
+		if (outbound == NONE && !is_client(header_src(ap.frame + ETH_BYTES))) // its connection is unknown
+			ap.verdict = AGENT_DROP;
+		host_forward(s, host, p, &ap);
+	}
+}
+
 static void on_message(struct sim *s, uint32_t host, struct sim_packet *p)
 {
 	struct agent *a = host_agent(s, host);
@@ -455,6 +471,7 @@ void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 	host_send_messages(s, host);
 	note_verdict(s, p, host, connection, &ap, a->counters.flows_adopted - adopted);
 	plan_flush(s, host);
+	send_queries(s, host, p->outbound);
 	host_forward(s, host, p, &ap);
 }
 
@@ -625,5 +642,6 @@ void host_on_tick(struct sim *s, uint32_t host)
 	scan_moved_flows(s, host);
 	renew_pins(s, host);
 	agent_expire_flows(host_agent(s, host), sim_now(s), 100000);
+	send_queries(s, host, NONE);
 	agent_side_tick(s, host);
 }

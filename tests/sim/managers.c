@@ -167,6 +167,7 @@ static struct change put_vip(const struct sim *s, uint32_t vip, bool is_private)
 	v->is_private = is_private;
 	networks_fill_vip(s, vip, v);
 	v->drain_s = s->options.drain_s;
+	v->idle_tcp_s = s->options.idle_s;
 	v->n_endpoints = 2;
 	v->endpoints = memory_array(2, sizeof *v->endpoints);
 	CHECK(v->endpoints != NULL);

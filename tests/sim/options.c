@@ -190,6 +190,7 @@ static const char help[] =
 	"  --router-hash HASH   how routers choose a mux: modulo; threshold, as Linux does; or resilient [modulo]\n"
 	"  --detect S           routers notice a dead mux after 0.5 to 1.5 times this [0.3]\n"
 	"  --drain S            the VIPs' drain_s. It also bounds GLB's draining and Beamer's timeout [3600]\n"
+	"  --idle S             the VIPs' idle.tcp_s\n"
 	"  --max-pins N         pins of a mux; 0: none [262144]\n"
 	"  --max-pps N          packets a second of a mux; 0: unlimited [0]\n"
 	"  --snat-ports N       ports that a VIP can lease [2048]\n"
@@ -412,6 +413,7 @@ enum option_id {
 	OPT_UPTIME,
 	OPT_DETECT,
 	OPT_DRAIN,
+	OPT_IDLE,
 	OPT_DELAY,
 	OPT_CLIENT_DELAY,
 	OPT_JITTER,
@@ -465,6 +467,7 @@ static const struct option table[] = {
 	{ "skew", required_argument, NULL, OPT_SKEW },
 	{ "detect", required_argument, NULL, OPT_DETECT },
 	{ "drain", required_argument, NULL, OPT_DRAIN },
+	{ "idle", required_argument, NULL, OPT_IDLE },
 	{ "delay", required_argument, NULL, OPT_DELAY },
 	{ "client-delay", required_argument, NULL, OPT_CLIENT_DELAY },
 	{ "jitter", required_argument, NULL, OPT_JITTER },
@@ -522,6 +525,7 @@ static bool take_link(struct sim_options *o, int id, const char *text)
 	case OPT_SKEW: o->skew_s = seconds("skew", text); return true;
 	case OPT_DETECT: o->detect_s = seconds("detect", text); return true;
 	case OPT_DRAIN: o->drain_s = number("drain", text, 1, 30 * 86400); return true;
+	case OPT_IDLE: o->idle_s = number("idle", text, 10, 30 * 86400); return true;
 	case OPT_MAX_PPS: o->max_pps = number("max-pps", text, 0, 100000000); return true;
 	case OPT_MAX_PINS: o->max_pins = number("max-pins", text, 0, 1u << 24); return true;
 	case OPT_DELAY: o->delay_us = number("delay", text, 1, 10000000); return true;

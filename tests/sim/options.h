@@ -112,6 +112,7 @@ struct sim_options {
 	uint32_t duplicate;
 	uint32_t reorder; // late by up to 20 jitters
 	uint32_t drain_s;
+	uint32_t idle_s; // 0: the default
 	uint32_t max_pins; // of a mux; 0: none
 	uint32_t max_pps; // that a mux can do; 0: all that come
 	uint32_t explain; // muxes and agents are asked about each of so many packets before it goes; 0: none

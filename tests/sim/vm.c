@@ -174,6 +174,8 @@ void half_on_segment(struct sim *s, uint32_t half, const struct datagram *d)
 			client_break(s, connection, CAUSE_VM_RESET);
 		return;
 	}
+	if (h->tcp.state == TCP_OPEN && d->tcp.flags == TCP_ACK && d->tcp.seq - h->tcp.rcv_nxt >= TCP_WINDOW_BYTES)
+		h->tcp.owes_ack = true; // a keep-alive (RFC 9293 section 3.10.7.4)
 	if (outcome & TCP_REFUSE) {
 		struct tcp_segment refusal = tcp_refusal(&d->tcp);
 		send_segment(s, h, &refusal, 0);

@@ -22,8 +22,7 @@ struct reply_tables {
 	int large_fd; // 0: there is no large part yet
 	bool has_tried_to_grow;
 	bool has_grown;
-	bool
-		has_no_flows; // the process has begun with an empty flow table, so only the earlier filters know its connections
+	bool has_no_flows; // the flow table was empty at the start, so only the earlier filters know the connections
 	uint32_t n_restored;
 	uint32_t n_at_ports[SHARED_PORT_BINS]; // the restored datagram flows
 };

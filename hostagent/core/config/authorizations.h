@@ -35,6 +35,7 @@ struct ground {
 		struct {
 			be16 asked_port; // of an endpoint that follows answers from other ports: the DIP's port; else 0
 			be16 earlier_port; // what that was before its last change
+			be16 dip_port; // of an endpoint; 0: the VIP's. A guess if the DIP was removed before the process began
 			bool as_is; // of the endpoint or `snat`, when it last listed the DIP
 		};
 	};

@@ -183,6 +183,7 @@ static void count_part(struct config_build *b, struct ground g, const struct ip_
 	const struct ground *old = find_authorization(b->previous, &g);
 	if (old != nullptr) {
 		g.asked_port = is_listed ? g.asked_port : old->asked_port;
+		g.dip_port = is_listed ? g.dip_port : old->dip_port;
 		g.as_is = is_listed ? g.as_is : old->as_is;
 		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
 	}
@@ -202,6 +203,7 @@ static void count_endpoint(struct config_build *b, struct ground g, const struct
 	g.as_is = e->as_is;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		g.asked_port = follows_answers ? be16_from(e->dips[i].port) : 0;
+		g.dip_port = e->last_port == 0 ? be16_from(e->dips[i].port) : 0;
 		g.was_whole = e->dips[i].port != 0 && e->dips[i].port != e->port; // count_part completes the condition
 		count_part(b, g, &e->dips[i].dip, true, by);
 	}

@@ -7,6 +7,7 @@
 #include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/passing.h"
+#include "hostagent/core/path/conntrack/recovery.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
@@ -99,6 +100,7 @@ void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_
 	flow_table_set_now(&a->flows, now);
 	agent_flows_go_on_ending(a, FLOWS_END_BUDGET);
 	failover_poll(a, elapsed_us);
+	recovery_poll(a);
 	unanswered_go_on(a, UNANSWERED_BUDGET);
 	unanswered_look(a, (uint32_t)budget);
 	metering_tend(a, elapsed_us);

@@ -124,8 +124,8 @@ uint32_t agent_pins_write(const struct agent *a, uint32_t i, uint8_t *frame);
 // called at least every 100 ms or so with the time since the last call.
 void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_us);
 
-// What the ends of connections are told that were silent for too long (idle_resets.h): writes the next frame (AGENT_FRAME_BYTES_MAX), whose
-// verdict, AGENT_TO_VM, AGENT_TO_UPLINK or AGENT_HAND_OVER, port and length are in *ret_packet. False: there is none. As often as agent_expire_flows.
+// Writes the next frame (AGENT_FRAME_BYTES_MAX) about a connection that was silent for too long (idle_resets.h) or has no flow (recovery.h). Its
+// verdict, AGENT_TO_VM, AGENT_TO_UPLINK or AGENT_HAND_OVER, port and length are in *ret_packet. False: there is none. In each loop iteration.
 bool agent_next_idle_frame(struct agent *a, uint8_t *frame, struct agent_packet *ret_packet);
 
 // The next copy of a frame with the verdict AGENT_RELAY, written into VRRP_ROOM_BYTES. *cursor is 0 at first.

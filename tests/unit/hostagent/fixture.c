@@ -222,6 +222,7 @@ void fixture_end_patience(struct agent *a)
 	for (uint32_t i = 0; i < STRAY_SLOTS; i++) {
 		a->strays.slots[i].seen_ms = now_ms;
 		a->strays.slots[i].since_ms = now_ms - STRAY_PATIENCE_US / 1000 - 1;
+		a->strays.slots[i].asked = UINT16_MAX;
 	}
 }
 

@@ -9,6 +9,7 @@
 #include "hostagent/core/path/burst/known.h"
 #include "hostagent/core/path/burst/outbound.h"
 #include "hostagent/core/path/commit/direct.h"
+#include "hostagent/core/path/conntrack/recovery.h"
 #include "hostagent/core/path/resolve/self_call.h"
 
 // Returns the packet in the parsed form that the functions of packet/addresses.h take.
@@ -161,6 +162,8 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 			return true;
 	if (a->has_self_calls && self_call_flow_of_reply(a, &view) != nullptr)
 		return true;
+	if (a->has_open_queries && recovery_lookup(a, &view, p->port) != nullptr)
+		return true;
 	return agent_config_is_served(c, view.ip.src, view.ip.src_port, view.ip.protocol) &&
 	       (c->n_moves > 0 || p->port == c->machine_port || !packet_is_to_cluster(a, &view));
 }
@@ -206,7 +209,7 @@ FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const stru
 	    (walls_are_concerned(a, &view, p->port) && plain_burst_is_tracked(a, p, FROM_VM, is_ip6)))
 		return false;
 	const bool is_simple = (view.ip.protocol == IP_PROTO_TCP || c->services.n == 0) && c->ranges.n == 0 &&
-	                       !a->has_self_calls &&
+	                       !a->has_self_calls && !a->has_open_queries &&
 	                       agent_config_lookup_service(c, view.ip.src, view.ip.src_port, view.ip.protocol) == nullptr;
 	return __builtin_expect(is_simple, 1) || !plain_burst_may_be_adopted(a, p, is_ip6);
 }

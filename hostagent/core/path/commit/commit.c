@@ -7,6 +7,7 @@
 #include "hostagent/core/path/conntrack/idle_resets.h"
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/pinning.h"
+#include "hostagent/core/path/conntrack/recovery.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 
@@ -44,7 +45,11 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 	if ((d->notes & NOTE_OTHER_MAC) != 0)
 		vm_macs_note_other(&a->vm_macs, p->port, &((const struct eth_header *)p->frame)->src);
 	if ((d->notes & NOTE_STRAY) != 0)
-		strays_note(&a->strays, packet_stray_hash(p), a->now);
+		strays_note(&a->strays, &d->stray, a->now);
+	if ((d->notes & NOTE_QUERY) != 0)
+		recovery_ask(a, p, d);
+	if ((d->notes & NOTE_ANSWER) != 0)
+		recovery_on_answer(a, p);
 	if ((d->notes & NOTE_MOVE) != 0)
 		++*moves_count(a, p->move->dip);
 	if ((d->notes & NOTE_REFUSAL) != 0 && a->refusals != nullptr)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hostagent/core/path/fastpath/fastpath.h"
+#include "hostagent/core/path/packet/keys.h"
 #include "hostagent/core/snat/snat_state.h"
 
 #define FLOWS_END_BUDGET 2048 // flows of VMs that are gone, which are removed together
@@ -11,13 +12,6 @@
 static inline bool agent_flow_is_over(const struct flow_entry *e)
 {
 	return flow_state_is_over(flow_entry_state(e)) && flow_entry_is_balanced(e);
-}
-
-// Returns true if the flow is a VM's call to itself (resolve/self_call.h).
-static inline bool self_call_is_flow(const struct agent *a, const struct flow_entry *e)
-{
-	return flow_entry_is_ip6(e) ? ip6_is_unspecified(flow_table_addrs(&a->flows, e)->remote)
-	                            : addr_ref_is_none(e->remote);
 }
 
 // Returns the direction of the packet that began the flow.

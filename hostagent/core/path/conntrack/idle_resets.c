@@ -1,6 +1,8 @@
 #include "hostagent/core/path/conntrack/idle_resets.h"
 
+#include "hostagent/core/path/conntrack/owners.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
+#include "hostagent/core/path/packet/keys.h"
 
 bool idle_resets_queue(struct agent *a, const struct flow_entry *e, enum idle_word_kind kind, be32 seq)
 {
@@ -19,16 +21,30 @@ static uint16_t open_port_of(const struct agent *a, struct addr_ref dip)
 	return port != AGENT_NO_PORT && a->port_is_open[port] ? port : AGENT_NO_PORT;
 }
 
+// Returns true if the flow's DIP is neither the present owner of its bucket nor the candidate. A VM's call to itself has
+// no remote in whose name it could be asked.
+static bool has_moved(const struct agent *a, const struct flow_entry *e)
+{
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
+	struct bucket_owners bucket;
+	if (!flow_entry_is_balanced(e) || self_call_is_flow(a, e) || !chain_owners(a, &tuple, &bucket))
+		return false;
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, e);
+	const uint32_t n_present = owners != nullptr && owners->history.has_candidates ? 2 : 1;
+	return chain_position(&bucket, e->dip) >= n_present || chain_is_out(a, e);
+}
+
 bool idle_resets_ask(struct agent *a, struct flow_entry *e)
 {
 	if (a->config == nullptr || flow_entry_state(e) != FLOW_ESTABLISHED || addr_ref_equal(e->vip, e->dip))
 		return false;
 	const uint16_t port = open_port_of(a, e->dip);
 	const bool wants_reset = flow_idles_want_reset(&a->config->idles, e->vip);
-	if (port == AGENT_NO_PORT || (!wants_reset && port != a->config->machine_port))
+	const bool is_machine = port == a->config->machine_port;
+	if (port == AGENT_NO_PORT || (!wants_reset && !is_machine && !has_moved(a, e)))
 		return false;
 	(void)fastpath_unpack(a, e);
-	if (!idle_resets_queue(a, e, wants_reset ? WORD_QUERY_VM : WORD_QUERY_SOCKET, 0))
+	if (!idle_resets_queue(a, e, is_machine && !wants_reset ? WORD_QUERY_SOCKET : WORD_QUERY_VM, 0))
 		return true;
 	e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_ASKED); // neither is evictable
 	flow_entry_see(&a->flows, e);

@@ -10,6 +10,7 @@
 //
 // The machine is asked even without `idle.reset`, and its ACK then keeps the flow. Such a query has the machine's own
 // MAC address as its source, and the filters answer it for an open socket, since a stateful firewall would drop it.
+// A VM's ACK likewise keeps a flow whose bucket has moved, since only that flow keeps the VM in the owner history.
 //
 // In one of 2^32 / window cases the query falls inside the window, and is not answered. Nor is it answered by stacks
 // that drop segments without the timestamps that they agreed on (RFC 7323 section 3.2).
@@ -22,16 +23,14 @@
 // Queues a frame about an idle flow, or an aborted one (failover.h). Returns false if there is no room.
 bool idle_resets_queue(struct agent *a, const struct flow_entry *e, enum idle_word_kind kind, be32 seq);
 
-// Queues a query to the VM of an expired flow, if its VIP wants resets or its DIP is the machine's. Returns true if the
-// flow must stay, because its VM is being queried or will be.
+// Queues a query to the VM of an expired flow, if its VIP wants resets, its DIP is the machine's, or its bucket has
+// moved. Returns true if the flow must stay, because its VM is being queried or will be.
 bool idle_resets_ask(struct agent *a, struct flow_entry *e);
 
-// Returns true if this packet of a VM answers the query about its idle flow: an ACK without data, SYN, FIN or RST.
+// Returns true if this packet of a VM answers the query about its idle flow.
 static inline bool idle_resets_is_answer(const struct packet *p, const struct flow_entry *e)
 {
-	return flow_entry_state(e) == FLOW_ASKED &&
-	       (p->ip.tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST | TCP_ACK)) == TCP_ACK &&
-	       p->ip.l4_off + (uint32_t)(packet_tcp(p)->data_offset >> 4) * 4 == packet_end(p);
+	return flow_entry_state(e) == FLOW_ASKED && packet_is_bare_ack(p);
 }
 
 // Queues the remote's RST, which needs the answer's sequence number.

@@ -1,6 +1,6 @@
 #include "hostagent/core/path/conntrack/owners.h"
 
-#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/packet/keys.h"
 
 #include "hostagent/core/path/packet/read_only.h"
 

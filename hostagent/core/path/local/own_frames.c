@@ -3,6 +3,7 @@
 #include "common/base/check.h"
 #include "common/packet/tcp_reset.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/conntrack/recovery.h"
 #include "hostagent/core/path/fastpath/messages.h"
 #include "hostagent/core/path/output/tunnel.h"
 #include "common/packet/ethernet.h"
@@ -53,6 +54,21 @@ bool own_next_message(struct agent *a, uint8_t *room, struct agent_packet *ret_i
 
 // ---- Idle flows ----
 
+// Writes a segment from `remote`, which has 4 or 16 bytes, to the address `to` of a DIP's VM.
+static void write_segment(const struct agent *a, const uint8_t *remote, struct addr_ref to, struct addr_ref dip,
+                          const struct tcp_header *tcp, uint8_t *frame, struct agent_packet *io, struct decision *d)
+{
+	const bool is_ip6 = addr_ref_is_ip6(dip);
+	const uint32_t n = is_ip6 ? tcp_write_segment6(frame + ETH_BYTES, remote, agent_addr6(a, to), tcp)
+	                          : tcp_write_segment(frame + ETH_BYTES, load32(remote), addr_ref_ip4(to), tcp);
+	begin_frame(io, d, frame + ETH_BYTES, n, is_ip6);
+	const uint16_t port = agent_config_lookup_dip(a->config, dip);
+	if (port == AGENT_NO_PORT)
+		decide_drop(d, DROP_VM_NOT_READY);
+	else
+		decide_to_vm(d, port, REWRITE_NONE, COUNT_NOTHING);
+}
+
 // In the remote's name. The numbers of a query are right by chance only.
 static void write_to_vm(const struct agent *a, const struct flow_entry *e, const struct idle_word *word, uint8_t *frame,
                         struct agent_packet *io, struct decision *d)
@@ -68,16 +84,28 @@ static void write_to_vm(const struct agent *a, const struct flow_entry *e, const
 		tcp = (struct tcp_header){
 			.src_port = tcp.src_port, .dst_port = tcp.dst_port, .seq = word->seq, .flags = TCP_RST
 		};
-	bool is_ip6 = flow_entry_is_ip6(e);
-	const struct addr_ref to = flow_entry_addr_at_vm(e);
-	uint32_t n = is_ip6 ? tcp_write_segment6(frame + ETH_BYTES, addrs->remote, agent_addr6(a, to), &tcp)
-	                    : tcp_write_segment(frame + ETH_BYTES, addr_ref_ip4(e->remote), addr_ref_ip4(to), &tcp);
-	begin_frame(io, d, frame + ETH_BYTES, n, is_ip6);
-	uint16_t port = agent_config_lookup_dip(a->config, e->dip);
-	if (port == AGENT_NO_PORT)
-		decide_drop(d, DROP_VM_NOT_READY);
-	else
-		decide_to_vm(d, port, REWRITE_NONE, COUNT_NOTHING);
+	const uint8_t *remote = flow_entry_is_ip6(e) ? addrs->remote : (const uint8_t *)&e->remote;
+	write_segment(a, remote, flow_entry_addr_at_vm(e), e->dip, &tcp, frame, io, d);
+}
+
+static void write_recovery_query(const struct agent *a, const struct recovery_query *q, uint8_t *frame,
+                                 struct agent_packet *io, struct decision *d)
+{
+	const struct tcp_header tcp = { .src_port = q->port_at_vm,
+		                            .dst_port = q->dip_port,
+		                            .seq = be32_from(q->seq),
+		                            .ack = be32_from(q->ack),
+		                            .flags = TCP_ACK,
+		                            .window = q->window };
+	const bool is_ip6 = addr_ref_is_ip6(q->dip);
+	const uint8_t *remote = q->remote;
+	// The machine may know its own call as one from the VIP (network/self_source.h).
+	const bool is_own_call = agent_config_is_machine(a->config, q->dip) &&
+	                         memcmp(remote, agent_own_addr(a, is_ip6), is_ip6 ? IP6_ADDR_BYTES : sizeof(be32)) == 0;
+	if (is_own_call && !q->as_is && q->port_at_vm != q->dip_port &&
+	    agent_config_vip_has(a->config, q->vip, VIP_IS_SELF_SOURCE))
+		remote = agent_addr_bytes(a, &q->vip);
+	write_segment(a, remote, recovery_addr_at_vm(q), q->dip, &tcp, frame, io, d);
 }
 
 // In the VIP's name.
@@ -106,9 +134,13 @@ bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *re
 {
 	struct idle_word word;
 	const struct flow_entry *e = idle_resets_next(a, &word);
-	if (e == nullptr)
-		return false;
-	*ret_is_for_filters = word.kind == WORD_QUERY_SOCKET;
+	*ret_is_for_filters = e != nullptr && word.kind == WORD_QUERY_SOCKET;
+	if (e == nullptr) {
+		const struct recovery_query *q = recovery_next(a);
+		if (q != nullptr)
+			write_recovery_query(a, q, room, ret_io, ret_d);
+		return q != nullptr;
+	}
 	if (word.kind != WORD_RESET_REMOTE)
 		write_to_vm(a, e, &word, room, ret_io, ret_d);
 	else

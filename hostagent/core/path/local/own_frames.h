@@ -10,8 +10,8 @@
 // the uplink begins at `room`, which has AGENT_MESSAGE_BYTES.
 bool own_next_message(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d);
 
-// Builds the next query or RST about an idle flow (conntrack/idle_resets.h) and its decision. `room` has
-// AGENT_FRAME_BYTES_MAX. Returns false if there is none.
+// Builds the next query or RST about an idle flow (conntrack/idle_resets.h) or a lost one (conntrack/recovery.h), and
+// its decision. `room` has AGENT_FRAME_BYTES_MAX. Returns false if there is none.
 // *ret_is_for_filters says that the machine's filters may answer the frame.
 bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d,
                          bool *ret_is_for_filters);

@@ -108,14 +108,16 @@ enum decision_note {
 	// For commit.
 	NOTE_OWN_MAC = 1 << 0, // the VM has used its MAC address
 	NOTE_OTHER_MAC = 1 << 1,
-	NOTE_STRAY = 1 << 2, // chain/strays.h
+	NOTE_STRAY = 1 << 2, // chain/strays.h, with `stray`
 	NOTE_CHAIN_TOKEN = 1 << 3, // of `share`
 	NOTE_MOVE = 1 << 4, // a packet of the move was forwarded
 	NOTE_REFUSAL = 1 << 5, // the walls have refused `tuple`
 	NOTE_STALE = 1 << 6, // the flow `stale` ends, whatever becomes of the packet
 	NOTE_DISPLACED = 1 << 7, // so do the `displaced` flows
 	NOTE_PASSING = 1 << 27, // `passing`
-	NOTES_OF_COMMIT = ((1 << 8) - 1) | NOTE_PASSING,
+	NOTE_QUERY = 1 << 29, // a VM of this shard may have the connection (conntrack/recovery.h)
+	NOTE_ANSWER = 1 << 30, // the VM's segment answers such a query
+	NOTES_OF_COMMIT = ((1 << 8) - 1) | NOTE_PASSING | NOTE_QUERY | NOTE_ANSWER,
 	// For output.
 	NOTE_OFFER = 1 << 8, // the SYN-ACK leaves inside an offer of Fastpath
 	NOTE_NEW_ID = 1 << 9, // the fragment gets the Identification `id`
@@ -198,6 +200,7 @@ struct decision {
 	uint8_t next_hop[IP6_ADDR_BYTES]; // 4 or 16 bytes, of the family of `dip`
 	struct chain_asked names; // they follow the packet in its tunnel
 	uint64_t share;
+	struct stray stray;
 	struct flow_tuple tuple; // both sides of the translation
 	uint64_t hashes[2]; // of its keys, by direction
 	const struct agent_snat *policy; // of OP_OPEN_SNAT

@@ -1,6 +1,7 @@
 // From a packet to the key of its flow, and to the flow.
 #pragma once
 
+#include "common/packet/martian.h"
 #include "hostagent/core/path/packet/packet.h"
 #include "hostagent/core/path/state/state.h"
 
@@ -117,6 +118,13 @@ static HOT_PATH const struct flow_entry *flow_of_hash(const struct agent *a, str
 		return e;
 	const struct flow_key copy = key; // `key` stays in registers
 	return flow_table_lookup(&a->flows, &copy, hash);
+}
+
+// Returns true if the flow is a VM's call to itself (resolve/self_call.h).
+static inline bool self_call_is_flow(const struct agent *a, const struct flow_entry *e)
+{
+	return flow_entry_is_ip6(e) ? ip6_is_unspecified(flow_table_addrs(&a->flows, e)->remote)
+	                            : addr_ref_is_none(e->remote);
 }
 
 // Returns a writable pointer to the flow. Only the holder of a mutable agent may change a flow.

@@ -144,6 +144,13 @@ static inline const struct tcp_header *packet_tcp(const struct packet *p)
 	return (const struct tcp_header *)(p->frame + p->ip.l4_off);
 }
 
+// Returns true if a TCP segment is an ACK without data, SYN, FIN or RST.
+static inline bool packet_is_bare_ack(const struct packet *p)
+{
+	return (p->ip.tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST | TCP_ACK)) == TCP_ACK &&
+	       p->ip.l4_off + (uint32_t)(packet_tcp(p)->data_offset >> 4) * 4 == packet_end(p);
+}
+
 // Returns the hash under which a TCP segment counts as a stray (chain/strays.h). A stalled client repeats its
 // acknowledgement number, so a late segment of one connection does not start the timeout of the next from its port.
 static inline uint64_t packet_stray_hash(const struct packet *p)

@@ -13,13 +13,28 @@
 
 #include "hostagent/core/path/packet/read_only.h"
 
+// Notes a stray about which the first `n_asked` owners of its bucket are asked.
+COLD_PATH static void note_stray(const struct agent *a, const struct packet *p, struct decision *d,
+                                 const struct bucket_owners *bucket, uint32_t n_asked)
+{
+	const uint64_t hash = packet_stray_hash(p);
+	d->notes |= NOTE_STRAY | NOTE_QUERY;
+	d->stray.hash = hash;
+	d->stray.idle_s = flow_idles_timeout_s(&a->config->idles, p->ip.dst, FLOW_ESTABLISHED);
+	d->stray.owners = bucket->more != MORE_NONE ? strays_owner_bits(hash, ADDR_REF_NONE.value) : 0;
+	for (uint32_t i = 0; i < n_asked; i++)
+		if (!addr_ref_equal(bucket->dips[i], d->dip))
+			d->stray.owners |= strays_owner_bits(hash, bucket->dips[i].value);
+}
+
 // Starts the present owner's timeout (strays.h) for a connection that may be at a silent DIP, so that its VM says that
 // the connection is lost as soon as that DIP is known to be dead.
-static void note_lost(struct decision *d, const struct chain_flow *f, const struct bucket_owners *bucket)
+static void note_lost(const struct agent *a, const struct packet *p, struct decision *d, const struct chain_flow *f,
+                      const struct bucket_owners *bucket)
 {
 	if ((bucket->n_silent > 0 || bucket->more == MORE_AND_SILENT) && f->kind == CHAIN_TCP &&
 	    addr_ref_equal(bucket->dips[0], d->dip))
-		d->notes |= NOTE_STRAY;
+		note_stray(a, p, d, bucket, bucket->n - bucket->n_silent);
 }
 
 static bool has_room_for_names(const struct agent *a, const struct packet *p)
@@ -45,10 +60,12 @@ static struct chain_step walk(const struct agent *a, const struct packet *p, str
                               struct chain_asked *asked)
 {
 	struct bucket_owners bucket = chain_find_owners(a, owners, f);
-	note_lost(d, f, &bucket);
+	note_lost(a, p, d, f, &bucket);
 	struct chain_packet c = { .kind = f->kind, .mark = mark, .asked = asked };
 	for (;;) {
 		c.position = chain_position(&bucket, d->dip);
+		if (c.position != 0 && f->kind == CHAIN_TCP)
+			d->notes |= NOTE_QUERY;
 		c.name = chain_name_of(a, d->dip);
 		c.is_present = owners_is_present(owners, d->dip);
 		c.can_adopt = chain_is_served(a, f, d->dip);
@@ -255,6 +272,7 @@ COLD_PATH static bool take_search_step(const struct agent *a, const struct packe
 		s.round = f->kind == CHAIN_SYN ? SEARCH_CLIENT : SEARCH_FLOW;
 		d->notes |= NOTE_SEARCH;
 	}
+	d->notes |= f->kind == CHAIN_TCP ? NOTE_QUERY : 0;
 	const struct addr_ref next =
 		search_here(a, d, &s, round == SEARCH_NONE ? next_candidate(a, &s, ADDR_REF_NONE) : d->dip);
 	struct chain_step step = { .action = CHAIN_FORWARD,
@@ -330,11 +348,13 @@ COLD_PATH static bool ask_stand_ins(const struct agent *a, const struct packet *
 {
 	const uint16_t mark = be16_to(p->mark);
 	const struct chain_step step = stand_in_search_step(a, owners, f, d->dip, mark);
+	d->notes |= NOTE_QUERY;
 	if (!stand_in_search_has_begun(mark)) {
 		const struct bucket_owners bucket = chain_find_owners(a, owners, f);
-		note_lost(d, f, &bucket);
+		note_lost(a, p, d, f, &bucket);
 		d->notes |= NOTE_STAND_IN_SEARCH;
-		d->notes |= owners->stays_at_holder ? NOTE_STRAY : 0; // the search may get lost for want of tunnels
+		if (owners->stays_at_holder) // the search may get lost for want of tunnels
+			note_stray(a, p, d, &bucket, 0);
 	}
 	if (step.action == CHAIN_ADOPT)
 		return false;
@@ -477,8 +497,11 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 	// A holder leaves the mark off when no other backend can have the connection.
 	if (p->mark == 0 && agent_config_vip_has(a->config, p->ip.dst, VIP_RESETS_STRAYS))
 		return false;
-	d->notes |= NOTE_STRAY;
-	if (!strays_are_due(&a->strays, packet_stray_hash(p), a->now))
+	struct bucket_owners bucket = {};
+	if (owners != nullptr && !owners->stays_at_holder)
+		bucket = chain_find_owners(a, owners, &f);
+	note_stray(a, p, d, &bucket, bucket.n);
+	if (!strays_are_due(&a->strays, &d->stray, a->now))
 		return decide_drop(d, DROP_CHAIN_SKEW);
 	d->notes |= (p->mark & be16_from(CHAIN_MARK)) != 0 ? NOTE_CHAIN_ADOPTED : 0;
 	return false;

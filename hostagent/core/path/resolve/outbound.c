@@ -7,6 +7,7 @@
 #include "hostagent/core/path/resolve/adoption.h"
 #include "hostagent/core/path/resolve/other_port.h"
 #include "hostagent/core/path/resolve/plain.h"
+#include "hostagent/core/path/resolve/recovered.h"
 #include "hostagent/core/path/resolve/resolve.h"
 #include "hostagent/core/path/resolve/routed.h"
 #include "hostagent/core/path/resolve/self_call.h"
@@ -49,7 +50,7 @@ static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, s
 	}
 	if (idle_resets_is_answer(p, flow)) {
 		d->flow_op = OP_TOUCH;
-		if (p->port == a->config->machine_port && !flow_idles_want_reset(&a->config->idles, flow->vip))
+		if (!flow_idles_want_reset(&a->config->idles, flow->vip))
 			return decide_drop(d, DROP_NONE);
 		d->flow_op = OP_IDLE_RESET;
 		return decide_to_vm(d, p->port, REWRITE_RESET, COUNT_NOTHING);
@@ -226,6 +227,8 @@ static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p
 		return true;
 	if (a->has_self_calls && self_call_reply(p, d, self_call_flow_of_reply(a, p)))
 		return true;
+	if (a->has_open_queries && recovered_resolve(a, p, d))
+		return true;
 	return adoption_is_possible(a, p) && !packet_is_routed(a, p) && adoption_resolve(a, p, d);
 }
 
@@ -242,6 +245,8 @@ APART static bool from_vip(const struct agent *a, const struct packet *p, struct
 			return true;
 	}
 	d->flow = nullptr;
+	if (a->has_open_queries && recovered_resolve(a, p, d))
+		return true;
 	if (!network_allows_destination(a, p, packet_src(p)))
 		return decide_drop(d, DROP_OUTSIDE_NETWORK);
 	return whole_send_as_is(a, p, d) || adoption_resolve_as_is(a, p, d) || source_nat_as_is(a, p, d) ||

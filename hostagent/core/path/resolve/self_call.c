@@ -67,6 +67,12 @@ bool self_call_begin(const struct agent *a, const struct packet *p, struct decis
 	return decide_drop(d, DROP_FLOW_CONFLICT);
 }
 
+bool self_call_recover(const struct agent *a, struct decision *d)
+{
+	d->tuple = without_remote(a, d->tuple);
+	return opening_plan(a, d, CLAIM_UNUSED, FLOW_ESTABLISHED, OPENS_SELF_CALL) && decide_drop(d, DROP_NONE);
+}
+
 const struct flow_entry *self_call_flow_of_reply(const struct agent *a, const struct packet *p)
 {
 	const struct flow_tuple t = without_remote(a, packet_tuple(p, FLOW_REPLY));

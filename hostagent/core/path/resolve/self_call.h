@@ -29,6 +29,10 @@ bool self_call_known(const struct agent *a, const struct packet *p, struct decis
 // decides.
 bool self_call_begin(const struct agent *a, const struct packet *p, struct decision *d);
 
+// Plans to open the flow of a VM's call to itself again, whose tuple is d->tuple, and drops the VM's packet that has
+// shown that the connection exists. Returns false if another flow is in the way.
+bool self_call_recover(const struct agent *a, struct decision *d);
+
 // Returns the flow of the call to itself that a VM's packet replies to, or NULL. It takes any packet of a VM but a SYN.
 const struct flow_entry *self_call_flow_of_reply(const struct agent *a, const struct packet *p);
 // Decides to turn a reply back to its own VM, by the result of self_call_flow_of_reply. Returns false if `flow` is

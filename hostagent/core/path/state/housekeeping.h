@@ -36,6 +36,36 @@ struct idle_resets {
 	struct idle_word words[IDLE_WORDS_MAX];
 };
 
+// ---- conntrack/recovery.h ----
+
+enum { RECOVERY_SETS = 256, RECOVERY_WAYS = 8, RECOVERY_QUEUED_MAX = IDLE_WORDS_MAX };
+
+struct recovery_query {
+	uint64_t tag; // a hash of the VM's port and of the key of its answer
+	struct mono_time asked;
+	uint8_t remote[16]; // the client's address as the VM sees it: 4 or 16 bytes
+	struct addr_ref vip;
+	struct addr_ref dip;
+	uint32_t seq;
+	uint32_t ack;
+	be16 window;
+	be16 vip_port;
+	be16 dip_port;
+	be16 remote_port;
+	be16 port_at_vm; // the client's port as the VM sees it
+	uint8_t n_unanswered;
+	bool as_is;
+	bool is_self_call;
+};
+
+struct recovery {
+	struct mono_time until; // no query is open from then on
+	uint32_t first;
+	uint32_t n_queued;
+	uint16_t queue[RECOVERY_QUEUED_MAX]; // the places of the queries that are still to be sent
+	struct recovery_query queries[RECOVERY_SETS * RECOVERY_WAYS];
+};
+
 // ---- conntrack/failover.h ----
 
 struct failover {

@@ -81,6 +81,7 @@ struct agent {
 	struct strays strays;
 	struct dip_flows dip_flows;
 	struct idle_resets idle_resets;
+	struct recovery recovery;
 	struct unanswered unanswered;
 	struct ending_dips ending;
 	struct token_bucket mux_probe_limit;
@@ -92,6 +93,7 @@ struct agent {
 	uint16_t least_vm_mtu; // of those; UINT16_MAX: none is known
 	uint16_t uplink_mtu; // likewise
 	bool has_self_calls; // a VM has had a flow to itself (resolve/self_call.h)
+	bool has_open_queries; // conntrack/recovery.h. The burst path tests it together with the field above
 	struct token_bucket error_limit[AGENT_PORTS_MAX];
 	struct vm_macs vm_macs;
 	struct token_bucket vrrp_limit[AGENT_PORTS_MAX];

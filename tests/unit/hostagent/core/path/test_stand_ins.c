@@ -275,9 +275,9 @@ START_TEST(lost_connections_do_not_shorten_the_wait_of_others)
 	const struct mono_time later = mono_add_us(start, STRAY_PATIENCE_US + 2000);
 	uint32_t n_due = 0;
 	for (uint64_t i = 0; i < 500; i++)
-		strays_note(&strays, hash_mix64(i), start);
+		strays_note(&strays, &(struct stray){ .hash = hash_mix64(i) }, start);
 	for (uint64_t i = 0; i < 2000; i++)
-		n_due += strays_are_due(&strays, hash_mix64(i), later);
+		n_due += strays_are_due(&strays, &(struct stray){ .hash = hash_mix64(i) }, later);
 	ck_assert_uint_eq(n_due, 500);
 }
 
