@@ -411,6 +411,15 @@ static uint32_t find_first_of_quick(const struct vip_history *vip, const struct 
 	return 0;
 }
 
+// Returns the number of generations that had ended by this time. A set of members that recurs has a new time.
+static uint32_t count_ended(const struct endpoint_history *h, uint64_t by_ms)
+{
+	uint32_t n = 0;
+	while (n + 1 < h->n_generations && h->generations[n + 1].since_ms <= by_ms)
+		n++;
+	return n;
+}
+
 uint64_t endpoint_history_fingerprint(const struct vip_history *vip, const struct endpoint_history *h)
 {
 	enum { MERGED, GONE, SILENT };
@@ -423,7 +432,7 @@ uint64_t endpoint_history_fingerprint(const struct vip_history *vip, const struc
 		const struct bucket_set *s = &h->merged[i].buckets;
 		f = add_addr(f, &h->merged[i].dip, MERGED);
 		if (s->n_buckets != 0)
-			f = hash_mix64(f ^ s->as_of_ms) + 2ull * s->n_buckets + s->is_by_client;
+			f = hash_mix64(f ^ count_ended(h, s->as_of_ms)) + 2ull * s->n_buckets + s->is_by_client;
 		if (s->n > 0)
 			f = hash_bytes(s->items, s->n * sizeof *s->items, f);
 	}
