@@ -577,6 +577,7 @@ static bool use_saved(struct control *c, const struct saved_file *file)
 		return false;
 	if (vm_runs_correct_store(&c->runs) != 0 || use_store(c, &everything) != 0)
 		return false;
+	owner_reporter_on_config(&c->owner_reporter); // the leader may have nothing new
 	control_use_saved_leases(c, unseen_ms);
 	log_info("last-config-used", "version=%llu vips=%u dips=%u leases=%u earlier_boot=%d",
 	         (unsigned long long)c->store.version, c->store.vips.n, c->store.dips.n, c->snat.leases.n,
