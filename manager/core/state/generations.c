@@ -373,13 +373,13 @@ static const struct generation *find_serving(const struct generations_before *be
 	return h->n_generations == 0 || (listed != NULL && listed->is_refusing) ? NULL : endpoint_history_present(h);
 }
 
-static int take_reports(const struct generations_before *before, const struct ip_addr *vip, struct endpoint_history *h,
-                        uint32_t *size)
+static int take_reports(const struct merge_facts *f, const struct generations_before *before,
+                        struct endpoint_history *h, uint32_t *size)
 {
 	for (uint32_t i = 0; before->reports != NULL && h->n_generations > 0 && i < before->reports->n; i++) {
 		const struct owner_report *r = &before->reports->items[i];
-		if (r->port == h->port && r->protocol == h->protocol && ip_addr_equal(&r->vip, vip))
-			TRY(merged_owners_take_report(h, r, size));
+		if (r->port == h->port && r->protocol == h->protocol && ip_addr_equal(&r->vip, &f->vip->vip))
+			TRY(merged_owners_take_report(f, h, r, size));
 	}
 	return 0;
 }
@@ -414,7 +414,7 @@ static int next_endpoint(const struct merge_facts *f, const struct endpoint *e, 
 	struct generation g;
 	*h = (struct endpoint_history){ .port = e->port, .protocol = e->protocol };
 	TRY(generations_had(before, h));
-	TRY(take_reports(before, &vip->vip, h, size));
+	TRY(take_reports(f, before, h, size));
 	TRY(next_members(store, vip, e, h, find_next_since_ms(f, h), &g, ret_verdict));
 	h->is_refusing = ret_verdict->is_refusing;
 	h->is_down = ret_verdict->state != ENDPOINT_SERVED && !replays_before(store, SCHEMA_SEAMS) &&

@@ -11,9 +11,19 @@ static uint32_t round_up_s(uint64_t ms)
 	return (uint32_t)((ms + 999) / 1000);
 }
 
+static uint32_t later_of(uint32_t a_s, uint32_t b_s)
+{
+	return a_s > b_s ? a_s : b_s;
+}
+
 static bool is_attached(const struct merge_facts *f, const struct ip_addr *dip)
 {
 	return store_lookup_member(f->store, &f->vip->vip, dip) != nullptr;
+}
+
+static bool is_listed(const struct merge_facts *f, const struct endpoint_history *h, const struct ip_addr *dip)
+{
+	return endpoint_lookup_dip(vip_config_lookup_endpoint(f->vip, h->protocol, h->port), dip) != nullptr;
 }
 
 // Returns true if no operator has asked for an end of the DIP's connections.
@@ -23,8 +33,19 @@ static bool has_no_end(const struct merge_facts *f, const struct endpoint_histor
 		return false;
 	if (generation_has_dip(endpoint_history_present(h), dip))
 		return true;
-	const struct endpoint *e = vip_config_lookup_endpoint(f->vip, h->protocol, h->port);
-	return endpoint_lookup_dip(e, dip) != nullptr && store_lookup_drain(f->store, dip, &f->vip->vip) == nullptr;
+	return is_listed(f, h, dip) && store_lookup_drain(f->store, dip, &f->vip->vip) == nullptr;
+}
+
+// Returns the time from which drain_s counts for a member of an unreplaced generation: when it last got new connections,
+// or when it was drained after that.
+static uint64_t find_limit_start_ms(const struct merge_facts *f, const struct endpoint_history *h,
+                                    const struct ip_addr *dip)
+{
+	const uint64_t left_ms = owner_report_find_unreported(h, dip, UINT64_MAX);
+	const struct store_mark *drain = store_lookup_drain(f->store, dip, &f->vip->vip);
+	if (left_ms == 0 || drain == nullptr || !is_listed(f, h, dip))
+		return left_ms;
+	return left_ms > drain->info.since_ms ? left_ms : drain->info.since_ms;
 }
 
 static void forget_buckets(struct merged_owner *m)
@@ -51,11 +72,12 @@ static struct merged_owner *find_or_insert(struct endpoint_history *h, const str
 	return &items[at];
 }
 
-int merged_owners_take_report(struct endpoint_history *h, const struct owner_report *report, uint32_t *size)
+int merged_owners_take_report(const struct merge_facts *f, struct endpoint_history *h,
+                              const struct owner_report *report, uint32_t *size)
 {
 	if (!owner_report_is_news(h, *size, report))
 		return 0;
-	const uint32_t until_s = round_up_s(owner_report_find_unreported(h, &report->dip, UINT64_MAX));
+	const uint32_t until_s = round_up_s(find_limit_start_ms(f, h, &report->dip));
 	const uint32_t n_before = h->n_merged;
 	struct merged_owner *m = find_or_insert(h, &report->dip);
 	if (m == nullptr)
@@ -67,7 +89,7 @@ int merged_owners_take_report(struct endpoint_history *h, const struct owner_rep
 	*size += h->n_merged - n_before + bucket_set_size(&buckets) - bucket_set_size(&m->buckets);
 	forget_buckets(m);
 	m->buckets = buckets;
-	m->until_s = until_s > m->until_s ? until_s : m->until_s;
+	m->until_s = later_of(m->until_s, until_s);
 	return 0;
 }
 
@@ -86,10 +108,10 @@ bool merged_owners_replace_oldest(const struct merge_facts *f, const struct endp
 
 int merged_owners_take_oldest(const struct merge_facts *f, struct endpoint_history *h, bool has_expired)
 {
-	if (has_expired && f->store->schema < SCHEMA_OWNER_REPORTS)
+	const bool has_reports = f->store->schema >= SCHEMA_OWNER_REPORTS;
+	if (has_expired && !has_reports)
 		return 0;
 	const struct generation *g = &h->generations[0];
-	const uint32_t until_s = round_up_s(h->generations[1].since_ms);
 	struct merged_owner *all = memory_array(h->n_merged + g->n_members, sizeof *all);
 	if (all == nullptr)
 		return ERR_NO_MEMORY;
@@ -104,12 +126,11 @@ int merged_owners_take_oldest(const struct merge_facts *f, struct endpoint_histo
 		const bool is_merged = k < h->n_merged && ip_addr_equal(&h->merged[k].dip, dip);
 		struct merged_owner m = is_merged ? h->merged[k++] : (struct merged_owner){ .dip = *dip };
 		forget_buckets(&m);
-		m.until_s = until_s > m.until_s ? until_s : m.until_s;
 		if (!is_attached(f, dip))
 			continue;
-		if (!is_merged && has_no_end(f, h, dip))
-			m.until_s = MERGED_NO_END;
-		if (is_merged || !has_expired || m.until_s == MERGED_NO_END)
+		const uint64_t start_ms = has_reports ? find_limit_start_ms(f, h, dip) : h->generations[1].since_ms;
+		m.until_s = has_no_end(f, h, dip) ? MERGED_NO_END : later_of(m.until_s, round_up_s(start_ms));
+		if (is_merged || !has_expired || m.until_s == MERGED_NO_END || start_ms + f->vip->drain_s * 1000ull > f->now_ms)
 			all[n++] = m;
 	}
 	while (k < h->n_merged)

@@ -17,13 +17,14 @@ struct merge_facts {
 };
 
 // Places the report's DIP if the report is news. *size is the vip_history_size, and is updated. ERR_NO_MEMORY.
-NODISCARD int merged_owners_take_report(struct endpoint_history *h, const struct owner_report *report, uint32_t *size);
+NODISCARD int merged_owners_take_report(const struct merge_facts *f, struct endpoint_history *h,
+                                        const struct owner_report *report, uint32_t *size);
 
 // Returns true if no member of the oldest generation needs it any more, because each has reported or is detached.
 bool merged_owners_replace_oldest(const struct merge_facts *f, const struct endpoint_history *h);
 
 // Keeps the members of the oldest generation, which the caller is about to drop. If it has expired, they are only those
-// that drain_s does not limit. ERR_NO_MEMORY.
+// that drain_s does not limit, or that were drained or removed later. ERR_NO_MEMORY.
 NODISCARD int merged_owners_take_oldest(const struct merge_facts *f, struct endpoint_history *h, bool has_expired);
 
 // Starts or stops the time of each owner, and removes those that are expired, detached or without flows.

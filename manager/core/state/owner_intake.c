@@ -27,7 +27,7 @@ void owner_intake_take(struct owner_intake *in, const struct store *store, const
 	const bool are_muxes_current = muxes_had_version(in, reports, now);
 	for (uint32_t i = 0; store->schema >= SCHEMA_OWNER_REPORTS && i < reports->list.n; i++) {
 		struct owner_report r = reports->list.items[i];
-		const struct dip_info *dip = store_lookup_dip(store, &r.dip);
+		const struct dip_info *dip = store_lookup_member(store, &r.vip, &r.dip);
 		const struct vip_config *vip = store_lookup_vip(store, &r.vip);
 		const struct vip_history *history = store_lookup_history(store, &r.vip);
 		const struct endpoint_history *h = vip_history_lookup(history, r.protocol, r.port);
