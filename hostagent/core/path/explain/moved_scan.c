@@ -164,15 +164,11 @@ bool moved_scan_poll(struct moved_scan *s, const struct store *store, const char
 
 // ---- slices ----
 
-static bool has_all_flows(struct agent *a, const struct scanned_dip *d)
+static bool has_all_flows(const struct agent *a, const struct scanned_dip *d)
 {
 	const struct addr_ref dip = d->key.dip;
-	if (!agent_owns_dip(a, dip) || moves_is_away(a, dip))
+	if (!agent_owns_dip(a, dip) || moves_is_away(a, dip) || moves_await_flows(a, dip, MOVE_WAIT_LATE))
 		return false;
-	if (moves_await_flows(a, dip, MOVE_WAIT_LATE)) { // they may never come
-		losses_on_dip(a, dip);
-		return false;
-	}
 	return d->report.protocol != IP_PROTO_TCP || !losses_hide_moved_flows(a, dip, d->drain_s);
 }
 

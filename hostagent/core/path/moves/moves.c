@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/objects/covered.h"
+#include "hostagent/core/path/conntrack/losses.h"
 
 #define BUSY_US 1000u
 #define REST_US 1000000u
@@ -177,6 +178,12 @@ static void begin_claim(struct move *v, uint64_t number, struct mono_time now)
 	v->is_claim_sent = v->is_claim_repeated = false;
 }
 
+// The giver does not say which connections it has forgotten, and some of its flows may never come.
+static void note_losses(struct agent *a, void *dip)
+{
+	losses_on_dip(a, *(const struct addr_ref *)dip);
+}
+
 static void follow_store(struct moves *m, struct move *v, struct mono_time now)
 {
 	const struct dip_info *info = info_of(m, v);
@@ -197,8 +204,10 @@ static void follow_store(struct moves *m, struct move *v, struct mono_time now)
 	v->is_here = is_here;
 	v->n_lost = 0;
 	v->since = v->quiet_since = v->ask_at = now;
-	if (has_arrived)
-		m->io.on_arrived(info, m->io.user);
+	if (!has_arrived)
+		return;
+	(void)m->io.run(v->ref, note_losses, &v->ref, m->io.user);
+	m->io.on_arrived(info, m->io.user);
 }
 
 static void switch_dip(struct moves *m, struct move *v, const char *host, uint64_t number, enum move_wait wait,
