@@ -11,10 +11,10 @@
 // bucket, and the owners before are those of the bucket that it was in. So each run of generations with one hash has its own table.
 // If the endpoint balances by load, a generation also gives each bucket a *candidate*, to which the owner may pass a
 // new connection. The candidate counts as an owner of that generation, and follows the real one in the history.
-// No owner is forgotten before its time. Generations for which there is no room are merged into one list of DIPs, which may have owned any
-// bucket. An agent's report (objects/owner_report.h) *places* such a merged owner: it names the buckets in which the DIP still has flows, and
-// these stand for its part in all older generations. A bucket with more owners than it can list says so, and agents then search for its flows
-// (hostagent/core/config/owner_search.h).
+// No owner is forgotten before its time. Generations for which there is no room are merged into one list of DIPs, which
+// may have owned any bucket. An agent's report (objects/owner_report.h) *places* such a merged owner: it names the
+// buckets in which the DIP still has flows, and these stand for its part in all older generations. A bucket with more
+// owners than it can list says so, and agents then search for its flows (hostagent/core/config/owner_search.h).
 // Memory: a generation 20 bytes a DIP; an owner history 12 bytes a bucket of the largest table of each run.
 // Threads: none of it has state.
 #pragma once
@@ -65,8 +65,7 @@ struct bucket_set {
 // An earlier owner that is kept by itself, and not as a member of generations.
 struct merged_owner {
 	struct ip_addr dip;
-	uint32_t
-		until_s; // when it was drained or removed, rounded up. It stays for drain_s more. MERGED_NO_END: it is neither
+	uint32_t until_s; // from when drain_s counts, rounded up; MERGED_NO_END: it is listed and not drained
 	struct bucket_set buckets;
 };
 
@@ -219,9 +218,9 @@ struct owner_history {
 	struct generation_table **tables; // kept for the next history
 };
 
-// A quick fold takes the latest generations whose tables have so many buckets in all endpoints of the VIP, and at least the present one.
-// Members of the others count as merged owners. A fold is always quick beside a merged owner that is not placed, since all buckets have more
-// owners then.
+// A quick fold takes the latest generations whose tables have so many buckets in all endpoints of the VIP, and at least
+// the present one. Members of the others count as merged owners. A fold is always quick beside a merged owner that is
+// not placed, since all buckets have more owners then.
 #define FOLD_QUICK_BUCKETS (1u << 19)
 #define FOLD_MERGED_GENERATIONS 8 // at most, beside such an owner
 #define FOLD_CROWDED_PART 16

@@ -27,5 +27,6 @@ struct owner_reporter {
 // Call it whenever the workers have got the configuration of the store.
 void owner_reporter_on_config(struct owner_reporter *r);
 
-// Stops the scans until the next configuration. Call it when the workers' configuration lags behind the store, and at the end.
+// Stops the scans until the next configuration. Call it when the workers' configuration lags behind the store, and at
+// the end.
 void owner_reporter_stop(struct owner_reporter *r);

@@ -48,7 +48,7 @@ static bool has_halved(const struct bucket_set *stored, const struct bucket_set 
 	return stored->n > 0 && 2ull * s->n * stored->n_buckets <= (uint64_t)stored->n * s->n_buckets;
 }
 
-bool owner_report_is_news(const struct endpoint_history *h, uint32_t size, const struct owner_report *report)
+bool owner_report_is_useful(const struct endpoint_history *h, uint32_t size, const struct owner_report *report)
 {
 	const struct bucket_set *s = &report->buckets;
 	const struct merged_owner *m = endpoint_history_lookup_merged(h, &report->dip);

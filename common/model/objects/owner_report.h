@@ -36,11 +36,11 @@ struct owner_reports {
 NODISCARD int owner_report_list_append(struct owner_report_list *list, const struct owner_report *report);
 void owner_report_list_fini(struct owner_report_list *list);
 
-// Returns when the last generation ended that had the DIP as a member, and that no report has replaced. Only generations
-// that had ended by `by_ms` count. Returns 0 if there is none.
+// Returns when the last generation ended that had the DIP as a member, and that no report has replaced. Only
+// generations that had ended by `by_ms` count. Returns 0 if there is none.
 uint64_t owner_report_find_unreported(const struct endpoint_history *h, const struct ip_addr *dip, uint64_t by_ms);
 
-// Returns true if the report is worth an entry in the log. It must replace a part in a generation, place a merged owner,
-// or halve its buckets. So a change costs a few entries, however many connections end after it. `size` is the present
-// vip_history_size, and a report that does not fit is no news.
-bool owner_report_is_news(const struct endpoint_history *h, uint32_t size, const struct owner_report *report);
+// Returns true if the report is worth an entry in the log. It must replace a part in a generation, place a merged
+// owner, or halve its buckets. So a change costs a few entries, however many connections end after it. `size` is the
+// present vip_history_size, and a report that does not fit is not useful.
+bool owner_report_is_useful(const struct endpoint_history *h, uint32_t size, const struct owner_report *report);

@@ -23,7 +23,7 @@
 //                   DIPs that flap push nothing out
 //   limits          GENERATIONS_MAX of an endpoint, the oldest goes; HISTORY_MEMBERS_MAX of a VIP, the oldest of the endpoint
 //                   with the most members goes
-//   merged          the members of a generation that goes stay as merged owners while they may have flows (merged_owners.h)
+//   merged          the members of a generation that goes stay while they may have flows (merged_owners.h)
 //   not listed      an endpoint whose only generation is its whole configuration, unless it refuses, is_down or is by
 //                   client; one that never had a DIP; a VIP without any other has no history
 //   begin anew      an endpoint that was not there before the command, and all of a VIP that was not there all the time

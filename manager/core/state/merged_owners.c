@@ -36,8 +36,8 @@ static bool has_no_end(const struct merge_facts *f, const struct endpoint_histor
 	return is_listed(f, h, dip) && store_lookup_drain(f->store, dip, &f->vip->vip) == nullptr;
 }
 
-// Returns the time from which drain_s counts for a member of an unreplaced generation: when it last got new connections,
-// or when it was drained after that.
+// Returns the time from which drain_s counts for a member of an unreplaced generation: when it last got new
+// connections, or when it was drained after that.
 static uint64_t find_limit_start_ms(const struct merge_facts *f, const struct endpoint_history *h,
                                     const struct ip_addr *dip)
 {
@@ -75,7 +75,7 @@ static struct merged_owner *find_or_insert(struct endpoint_history *h, const str
 int merged_owners_take_report(const struct merge_facts *f, struct endpoint_history *h,
                               const struct owner_report *report, uint32_t *size)
 {
-	if (!owner_report_is_news(h, *size, report))
+	if (!owner_report_is_useful(h, *size, report))
 		return 0;
 	const uint32_t until_s = round_up_s(find_limit_start_ms(f, h, &report->dip));
 	const uint32_t n_before = h->n_merged;

@@ -1,7 +1,7 @@
 // The merged owners of an endpoint's history (common/model/history.h): how they come, are placed, and go.
 //
-//   member of a generation --the generation is pushed out or expires--> not placed --a report--> placed --an empty report--> gone
-//              +----------------------------------a report------------------------------------------^
+//   member of a generation --pushed out or expired--> not placed --a report--> placed --an empty report--> gone
+//              +-----------------------------a report----------------------------^
 //
 // An owner that the endpoint lists and that is not drained has no time limit. Any other stays for drain_s at most.
 // Pure and deterministic. Threads: none of it has state.
@@ -16,7 +16,7 @@ struct merge_facts {
 	uint64_t now_ms;
 };
 
-// Places the report's DIP if the report is news. *size is the vip_history_size, and is updated. ERR_NO_MEMORY.
+// Places the report's DIP if the report is useful. *size is the vip_history_size, and is updated. ERR_NO_MEMORY.
 NODISCARD int merged_owners_take_report(const struct merge_facts *f, struct endpoint_history *h,
                                         const struct owner_report *report, uint32_t *size);
 

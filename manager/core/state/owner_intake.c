@@ -37,7 +37,7 @@ void owner_intake_take(struct owner_intake *in, const struct store *store, const
 		if ((r.has_forgotten || !are_muxes_current) && r.buckets.as_of_ms + drain_ms > now_ms)
 			r.buckets.as_of_ms = now_ms > drain_ms ? now_ms - drain_ms : 0;
 		const uint32_t size = in->size + bucket_set_size(&r.buckets);
-		if (size <= OWNER_INTAKE_SIZE_MAX && owner_report_is_news(h, vip_history_size(history), &r) &&
+		if (size <= OWNER_INTAKE_SIZE_MAX && owner_report_is_useful(h, vip_history_size(history), &r) &&
 		    owner_report_list_append(&in->queue, &r) == 0)
 			in->size = size;
 	}

@@ -1,8 +1,8 @@
 // Decides which of the agents' reports of moved flows (common/model/objects/owner_report.h) the leader proposes.
 //
-// A mux that lacks a change still sends new connections to the earlier owners. So a report replaces a generation only if
-// all muxes had its successor before the scan began. Otherwise the generation stays for drain_s, and so it does if the
-// agent has forgotten a connection.
+// A mux that lacks a change still sends new connections to the earlier owners. So a report replaces a generation only
+// if all muxes had its successor before the scan began. Otherwise the generation stays for drain_s, and so it does if
+// the agent has forgotten a connection.
 // Nothing here outlasts a leadership, since agents repeat their reports. Pure. Threads: one owner.
 #pragma once
 
@@ -27,7 +27,7 @@ struct owner_intake {
 // Records the version that all muxes of the site have acknowledged, or 0 if one is not connected.
 void owner_intake_note_muxes(struct owner_intake *in, uint64_t version, struct mono_time now);
 
-// Queues those reports of a host's agent that are news. `now_ms` is the state's time.
+// Queues those reports of a host's agent that are useful. `now_ms` is the state's time.
 void owner_intake_take(struct owner_intake *in, const struct store *store, const char *host,
                        const struct owner_reports *reports, struct mono_time now, uint64_t now_ms);
 

@@ -7,7 +7,8 @@
 
 #include "hostagent/core/path/state/state.h"
 
-// Notes the loss if this flow is of an open connection through an endpoint. Call it before the flow expires or is evicted.
+// Notes the loss if this flow is of an open connection through an endpoint. Call it before the flow expires or is
+// evicted.
 void losses_on_forgotten(struct agent *a, const struct flow_entry *e);
 
 // Notes that any of the DIP's flows may be missing.

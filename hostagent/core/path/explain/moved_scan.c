@@ -259,7 +259,8 @@ void moved_scan_slice(struct agent *a, void *scan)
 
 // ---- the reports ----
 
-// Lists the buckets whose bits are set, as those of a table that is 2^shift times smaller. Returns false if they are too many.
+// Lists the buckets whose bits are set, as those of a table that is 2^shift times smaller. Returns false if they are
+// too many.
 static bool list_buckets(const struct scanned_dip *d, uint32_t shift, struct bucket_set *set)
 {
 	set->n = 0;
@@ -290,7 +291,8 @@ struct owner_reports moved_scan_finish(struct moved_scan *s, const struct store 
 		r.buckets.items = items;
 		for (uint32_t shift = 0; !list_buckets(&s->dips[i], shift, &r.buckets);) // the smallest table always fits
 			shift++;
-		if (owner_report_is_news(h, vip_history_size(history), &r) && owner_report_list_append(&reports.list, &r) != 0)
+		if (owner_report_is_useful(h, vip_history_size(history), &r) &&
+		    owner_report_list_append(&reports.list, &r) != 0)
 			break;
 	}
 	pause_scan(s, now);

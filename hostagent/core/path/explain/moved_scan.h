@@ -3,8 +3,9 @@
 //
 //   a change --> plan --MOVED_SCAN_WAIT_US--> slices of each shard --> reports --a pause, or a change--> plan
 //
-// The plan lists the DIPs that are earlier owners. The wait lets the muxes learn of the generations that the plan knows,
-// after which no more flows begin at those owners. A DIP gets no report if some of its flows may be elsewhere or lost.
+// The plan lists the DIPs that are earlier owners. The wait lets the muxes learn of the generations that the plan
+// knows, after which no more flows begin at those owners. A DIP gets no report if some of its flows may be elsewhere or
+// lost.
 // One more scan follows the last plan that had a DIP, and finds the flows that began too late for its report.
 // Cost: nothing without earlier owners. Otherwise a pass over the flows, and a bit for each bucket of a planned DIP.
 // Threads: the control thread, which lends the scan to a worker for each slice.
@@ -50,7 +51,7 @@ bool moved_scan_poll(struct moved_scan *s, const struct store *store, const char
 // Reads the next slice of a shard, and goes on to the next shard after its last one. `scan` is the struct moved_scan.
 void moved_scan_slice(struct agent *a, void *scan);
 
-// Ends the scan after the last shard, and returns the reports that are news by the store, as the caller's.
+// Ends the scan after the last shard, and returns the reports that are useful by the store, as the caller's.
 struct owner_reports moved_scan_finish(struct moved_scan *s, const struct store *store, struct mono_time now);
 
 void moved_scan_fini(struct moved_scan *s);

@@ -9,8 +9,8 @@
 // {"drained":[{"dip":..,"since":..}], "unhealthy":[{"dip":..,"name":..,"protocol":..,"port":N,"since":..,"cause":..}],
 //  "hosts_gone":[{"host":..,"dips":[..],"since":..,"cause":..}], "down":[{"name":..,"protocol":..,"port":N,"new_connections":..}],
 //  "endpoints":[{"name":..,"protocol":..,"port":N,"oldest_goes":..,"generations":[{"since":..,"dips":[{"dip":..,"weight":N}]}]}]},
-// the oldest generation first. An endpoint may also have "merged" and "moved", which list its merged owners without and with their buckets;
-// for json_decref. NULL when there is nothing of any.
+// the oldest generation first. An endpoint may also have "merged" and "moved", which list its merged owners without and
+// with their buckets; for json_decref. NULL when there is nothing of any.
 json_t *vip_status_make(const struct store *state, const struct vip_config *vip);
 
 // The shapes [VipAway], and VipEndpoint with an empty list of DIPs.

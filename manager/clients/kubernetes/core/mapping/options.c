@@ -87,7 +87,8 @@ bool kube_options_admit_egress(const struct kube_draft *d, struct kube_member *m
 
 // ---- the whole address ----
 
-// Until an upgrade is finalized, drain_s also ends the connections of backends that stay. So it must not fall before that.
+// Until an upgrade is finalized, drain_s also ends the connections of backends that stay. So it must not fall before
+// that.
 static uint32_t default_drain_s(const struct kube_draft *d)
 {
 	for (uint32_t i = 0; d->group->awaits_finalize && i < d->n_claims; i++)
