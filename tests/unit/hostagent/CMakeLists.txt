@@ -67,6 +67,7 @@ ananta_test(agent-recovery PURE SOURCES core/path/test_recovery.c DEPENDS agent_
 ananta_test(agent-chain PURE SOURCES core/chain/test_chain.c DEPENDS agent_core)
 ananta_test(agent-stand-ins PURE SOURCES core/path/test_stand_ins.c DEPENDS agent_fixture)
 ananta_test(agent-chained PURE SOURCES core/path/test_chained.c DEPENDS agent_fixture)
+ananta_test(agent-moved-scan PURE SOURCES core/path/test_moved_scan.c DEPENDS agent_fixture)
 ananta_test(agent-silent PURE SOURCES core/path/test_silent.c DEPENDS agent_fixture)
 ananta_test(agent-fragmented PURE SOURCES core/path/test_fragmented.c DEPENDS agent_fixture)
 ananta_test(agent-any-protocol PURE SOURCES core/path/test_any_protocol.c DEPENDS agent_fixture)

@@ -33,6 +33,7 @@ ananta_test(manager-backups PURE SOURCES core/state/test_backups.c DEPENDS test_
 ananta_test(manager-withdrawal PURE SOURCES core/state/test_withdrawal.c DEPENDS test_objects)
 ananta_test(manager-presence PURE SOURCES core/state/test_presence.c DEPENDS test_objects test_vips)
 ananta_test(manager-generations-property PURE SOURCES core/state/test_generations_property.c DEPENDS test_objects)
+ananta_test(manager-owner-reports PURE SOURCES core/state/test_owner_reports.c DEPENDS test_objects)
 ananta_test(manager-vip-versions PURE SOURCES core/state/test_vip_versions.c DEPENDS test_objects wire)
 ananta_test(manager-vip-versions-property PURE SOURCES core/state/test_vip_versions_property.c DEPENDS test_objects)
 ananta_test(manager-addresses PURE SOURCES core/state/test_manager_addresses.c DEPENDS test_objects)

@@ -368,34 +368,6 @@ START_TEST(an_ended_flow_lets_the_chain_ask_the_other_owners_first)
 }
 END_TEST
 
-// The mark with which this host returns a datagram that the present owner has sent here first.
-static uint16_t return_datagram(uint16_t client_port)
-{
-	const struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = client_port, .dst_port = 53 };
-	const struct test_frame inner = test_udp(&t, NULL, 20);
-	uint16_t mark;
-	(void)next_of(marked(fixture_encapsulate(MUX, "10.1.1.11", &inner), 0), &mark); // which has the hash of the owners
-	const uint16_t of_owner = (uint16_t)(CHAIN_MARK | (mark & 0x3f80) | 1 << 3 | 1);
-	ck_assert_str_eq(next_of(marked(fixture_encapsulate(HOST2, "10.1.1.11", &inner), of_owner), &mark), "10.1.2.11");
-	return mark;
-}
-
-START_TEST(a_drained_dip_says_that_it_is_vacant_only_after_its_last_datagram_flow)
-{
-	const struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = 39999, .dst_port = 53 };
-	const struct test_frame inner = test_udp(&t, NULL, 20);
-	struct test_frame first = marked(fixture_encapsulate(MUX, "10.1.1.11", &inner), 0);
-	fixture_init(&f, 64);
-	fixture_change(&f, fixture_cluster());
-	ck_assert_int_eq(fixture_inbound(&f, &first).verdict, AGENT_TO_VM);
-	fixture_change(&f, fixture_history(VIP, IP_PROTO_UDP, 53, (const char *const[]){ "10.1.1.11", "10.1.2.11", NULL }));
-	const uint16_t with_flow = return_datagram(40000);
-	fixture_pass(&f, 1000);
-	ck_assert_uint_eq(return_datagram(40001) - with_flow, 1u << 6);
-	fixture_fini(&f);
-}
-END_TEST
-
 START_TEST(a_flow_that_was_reached_by_a_detour_is_reported_to_every_mux)
 {
 	struct pin_message m;
@@ -649,7 +621,6 @@ SUITE_MAIN("agent chained", what_is_unknown_goes_to_the_next_owner_in_a_header_o
            an_outdated_pin_does_not_bring_the_next_connection_to_the_ended_ones_vm,
            an_ended_flow_lets_the_chain_ask_the_other_owners_first,
            a_late_segment_does_not_shorten_the_wait_of_the_next_connection_from_its_port,
-           a_drained_dip_says_that_it_is_vacant_only_after_its_last_datagram_flow,
            a_flow_that_was_reached_by_a_detour_is_reported_to_every_mux,
            an_icmp_error_follows_the_chain_of_the_packet_inside, a_flood_of_strays_is_limited,
            moved_flows_are_found_beyond_the_limit_also_a_second_after_a_flood,

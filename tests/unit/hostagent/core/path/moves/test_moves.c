@@ -2,6 +2,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/moves/moves.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/local/own_frames.h"
 #include "hostagent/core/path/local/mux_probe.h"
 #include "tests/support/suite.h"
@@ -297,7 +298,10 @@ START_TEST(a_claim_during_the_first_pass_gets_the_rest_at_once)
 	open_inbound(10000, 1000);
 	prepare(PREPARED);
 	ck_assert_uint_lt(target->f.agent.flows.n_flows, 1000);
+	const struct addr_ref dip = addr_ref_of_ip4(test_ip4(DIP));
+	ck_assert(!losses_hide_moved_flows(&target->f.agent, dip, 60));
 	first_frame(target);
+	ck_assert(losses_hide_moved_flows(&target->f.agent, dip, 60)); // the source may have forgotten connections
 	ck_assert(target->f.agent.flows.n_flows == 1000 && source->moves.counters.move_flows_sent == 1000);
 	ck_assert_uint_eq(target->n_arrivals, 1);
 	tear_down();
