@@ -29,6 +29,7 @@ ananta_test(property-explain-agent PURE SOURCES test_explain_agent.c agent_twins
 ananta_test(property-walls PURE SOURCES test_walls.c DEPENDS agent_fixture)
 ananta_test(property-ranges PURE SOURCES test_ranges.c DEPENDS mux_fixture agent_core)
 ananta_test(property-long-history PURE SOURCES test_long_history.c DEPENDS test_objects manager_core wire)
+ananta_test(property-moved-flows PURE SOURCES test_moved_flows.c DEPENDS test_objects manager_core)
 ananta_test(property-slow-start PURE SOURCES test_slow_start.c DEPENDS test_objects manager_core)
 # Of agent_io only snat_control.c is linked, with the test as its data plane.
 set(OWNERSHIP_SITE ownership/sequence.c ownership/site.c ownership/site_host.c)

@@ -213,7 +213,7 @@ static bool has_dip(uint32_t i)
 	return cluster_state_history_has(&state, &history()->vip, &dip);
 }
 
-START_TEST(a_merged_owner_stays_until_it_expires_or_is_detached)
+START_TEST(a_removed_owner_stays_until_it_expires_or_is_detached)
 {
 	begin(SCHEMA_KNOWN, 100);
 	roll(0, 90);
@@ -226,7 +226,8 @@ START_TEST(a_merged_owner_stays_until_it_expires_or_is_detached)
 	ck_assert(!has_dip(8) && has_dip(9));
 	now_ms += 9000;
 	apply("");
-	ck_assert_ptr_null(history());
+	ck_assert(!has_dip(88) && history()->endpoints[0].n_generations == 1);
+	ck_assert_uint_eq(history()->endpoints[0].n_merged, 3); // these are still listed, and have not reported
 	cluster_state_fini(&state);
 }
 END_TEST
@@ -315,7 +316,7 @@ END_TEST
 SUITE_MAIN("property-long-history", no_syn_searches_for_its_client_at_an_older_agent,
            a_fold_that_ends_early_loses_no_owner,
            every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_change,
-           a_history_does_not_grow_with_its_changes, a_merged_owner_stays_until_it_expires_or_is_detached,
+           a_history_does_not_grow_with_its_changes, a_removed_owner_stays_until_it_expires_or_is_detached,
            the_replay_of_an_old_log_forgets_generations,
            a_history_full_of_distinct_owners_forgets_the_oldest_and_says_so,
            a_slow_start_takes_all_its_steps_in_a_full_history, a_search_comes_to_each_key_once_in_the_order_of_ranks)

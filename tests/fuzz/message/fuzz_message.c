@@ -15,6 +15,7 @@
 #include "manager/core/health/traffic_evaluator.h"
 #include "manager/core/queries/connection_query.h"
 #include "manager/core/queries/query_answer.h"
+#include "manager/core/state/owner_intake.h"
 #include "manager/io/machine.h"
 #include "tests/unit/manager/objects.h"
 
@@ -227,6 +228,29 @@ static void list_connections(const struct connections_request *request, const st
 	}
 }
 
+// The reports meet a history of the small cluster's VIP, which an agent must then be able to fold.
+static void take_reports(const struct owner_reports *reports)
+{
+	struct cluster_state *state = &machine_of(&small)->state;
+	struct owner_intake intake = {};
+	struct apply_result result;
+	small.is_touched = true;
+	must_apply(state, "schema 17");
+	must_apply(state, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:8080*2");
+	owner_intake_note_muxes(&intake, state->store.version, mono_from_us(1));
+	owner_intake_take(&intake, &state->store, "host1", reports, mono_from_us(10'000'000), NOW_MS);
+	struct state_command command = { .time_ms = NOW_MS, .owner_reports = owner_intake_drain(&intake) };
+	CHECK(cluster_state_apply(state, &command, &result, &(struct error){}) == 0);
+	apply_result_fini(&result);
+	state_command_fini(&command);
+	check_update(&small.machine);
+	const struct ip_addr vip = addr_of("203.0.113.10");
+	const struct vip_history *h = store_lookup_history(&state->store, &vip);
+	struct owner_history folded = {};
+	CHECK(h == nullptr || owner_history_build(h, h->endpoints, &folded) == 0);
+	owner_history_fini(&folded);
+}
+
 static void take_message(const struct message *m)
 {
 	if (m->type == MESSAGE_COMMAND_REQUEST && !has_own_objects(&m->changes))
@@ -242,6 +266,8 @@ static void take_message(const struct message *m)
 		list_connections(&m->connections_request, &(struct connections_reply){ 0 });
 	else if (m->type == MESSAGE_CONNECTIONS_REPLY)
 		list_connections(&(struct connections_request){ .limit = 2 }, &m->connections);
+	else if (m->type == MESSAGE_OWNER_REPORTS)
+		take_reports(&m->owner_reports);
 	else if (m->type == MESSAGE_SNAT_ASK)
 		propose(&(struct state_command){ .time_ms = NOW_MS, .ops = m->ops }, false);
 	else if (m->type == MESSAGE_SUBSCRIBE && m->subscribe.role != ROLE_NONE)
@@ -302,7 +328,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct state_command command;
 	try_message(data, size);
 	if (command_decode(data, size, &command, NULL) == 0) {
-		bool is_empty = command.changes.n + command.ops.n + command.events.n == 0 && command.terms.stage.id == 0;
+		bool is_empty = command.changes.n + command.ops.n + command.events.n + command.owner_reports.n == 0 &&
+		                command.terms.stage.id == 0;
 		state_command_fini(&command);
 		if (!is_empty)
 			apply(&small, data, size, false);

@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "hostagent/core/path/explain/moved_scan.h"
 
 void fake_data_plane_init(struct data_plane *dp)
 {
@@ -243,6 +244,7 @@ const char *fake_data_plane_take_orders(struct data_plane *dp)
 
 bool data_plane_run(struct data_plane *dp, uint32_t shard, void (*work)(struct agent *a, void *arg), void *arg)
 {
+	dp->n_scan_slices += work == moved_scan_slice;
 	return false;
 }
 

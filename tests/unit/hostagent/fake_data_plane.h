@@ -10,6 +10,7 @@ struct data_plane {
 	struct agent_config *config;
 	uint32_t n_configs; // how many it was given
 	uint32_t n_tended;
+	uint32_t n_scan_slices; // that were asked for
 	enum vm_port_state state; // of all ports, as what follows
 	const char *trouble;
 	const char *own_interface; // that no VM can have

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "common/model/schema.h"
 #include "tests/support/virtual_time/virtual_time.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/objects.h"
@@ -81,6 +82,44 @@ START_TEST(the_leader_drops_generations_when_their_time_has_come)
 	ck_assert_ptr_null(store_lookup_history(&mux.store, &vip));
 	for (uint32_t i = 0; i < 3; i++)
 		cluster_wait_version(&cluster, i, version + 1);
+	test_node_end(&mux);
+	end();
+}
+END_TEST
+
+// The agent repeats that its backend has no moved flows.
+static void send_empty_report(uv_timer_t *timer)
+{
+	struct test_node *agent = timer->data;
+	struct owner_report r = { .vip = addr_of("203.0.113.10"), .dip = addr_of("10.1.1.11"), .port = 80, .protocol = 6 };
+	const struct vip_history *h = store_lookup_history(&agent->store, &r.vip);
+	if (h == nullptr)
+		return;
+	r.buckets = (struct bucket_set){ .as_of_ms = endpoint_history_present(h->endpoints)->since_ms, .n_buckets = 1009 };
+	struct message m = { .type = MESSAGE_OWNER_REPORTS,
+		                 .owner_reports = { .version = agent->store.version, .list = { .n = 1, .items = &r } } };
+	ck_assert_int_eq(manager_link_send(agent->link, &m), 0);
+}
+
+START_TEST(an_agents_report_ends_a_history_long_before_its_time)
+{
+	struct test_node mux, agent;
+	uv_timer_t timer = { .data = &agent };
+	const struct ip_addr vip = addr_of("203.0.113.10");
+	begin(3);
+	test_node_begin(&mux, &loop, &cluster, ROLE_MUX, "mux1", "10.0.0.31");
+	test_node_begin(&agent, &loop, &cluster, ROLE_AGENT, "host1", "10.0.0.21");
+	RUN_UNTIL(&loop, manager_link_is_up(mux.link) && manager_link_is_up(agent.link));
+	cluster_must(&cluster,
+	             "dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; vip 203.0.113.10 shop web tcp 80 10.1.1.11:80");
+	cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80*2");
+	RUN_UNTIL(&loop, store_lookup_history(&mux.store, &vip) != nullptr);
+	ck_assert_uint_eq(manager_link_site_schema(agent.link), SCHEMA_KNOWN);
+	uv_timer_init(&loop, &timer);
+	uv_timer_start(&timer, send_empty_report, 300, 300);
+	RUN_UNTIL(&loop, store_lookup_history(&mux.store, &vip) == nullptr);
+	uv_close((uv_handle_t *)&timer, nullptr);
+	test_node_end(&agent);
 	test_node_end(&mux);
 	end();
 }
@@ -571,7 +610,8 @@ END_TEST
 
 SUITE_MAIN("cluster", a_node_that_tells_of_newer_leaders_again_and_again_is_heard_once,
            a_command_is_answered_by_its_version_and_comes_to_every_replica, a_refusal_comes_back_with_its_sentence,
-           the_leader_drops_generations_when_their_time_has_come, a_history_is_not_for_clients_to_change,
+           the_leader_drops_generations_when_their_time_has_come, an_agents_report_ends_a_history_long_before_its_time,
+           a_history_is_not_for_clients_to_change,
            when_the_leader_is_killed_another_leads_with_everything_and_it_catches_up,
            all_killed_and_started_again_hold_what_was_acknowledged, without_a_majority_a_command_is_not_acknowledged,
            subscribers_follow_every_change_and_every_leader, a_newer_subscription_of_the_same_node_wins,

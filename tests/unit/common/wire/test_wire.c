@@ -1,5 +1,6 @@
 #include "tests/support/suite.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -41,6 +42,29 @@ static struct vip_history *history_of(uint32_t n_endpoints, uint32_t n_generatio
 	return h;
 }
 
+// Returns the last n buckets of the largest table, whose numbers are the longest.
+static struct bucket_set last_buckets(uint32_t n)
+{
+	struct bucket_set s = { UINT64_MAX, maglev_table_size(LIMIT_DIPS_PER_ENDPOINT), n, nullptr, true };
+	s.items = n > 0 ? memory_array(n, sizeof *s.items) : nullptr;
+	for (uint32_t i = 0; i < n; i++)
+		s.items[i] = s.n_buckets - n + i;
+	return s;
+}
+
+// Gives the endpoint placed owners, each with n_buckets. Their addresses follow those of history_of.
+static void place_owners(struct endpoint_history *e, uint32_t n_owners, uint32_t n_buckets)
+{
+	e->merged = memory_array(n_owners, sizeof *e->merged);
+	for (; e->n_merged < n_owners; e->n_merged++) {
+		struct merged_owner *m = &e->merged[e->n_merged];
+		*m = (struct merged_owner){ e->generations->members->dip, MERGED_NO_END, last_buckets(n_buckets) };
+		m->dip.bytes[13] = 0xff;
+		m->dip.bytes[14] = (uint8_t)(e->n_merged >> 8);
+		m->dip.bytes[15] = (uint8_t)e->n_merged;
+	}
+}
+
 static struct change put_history(uint32_t n_gone)
 {
 	struct vip_history *h = history_of(2, 3, 2, false);
@@ -52,6 +76,7 @@ static struct change put_history(uint32_t n_gone)
 	h->wanted = memory_copy(h->gone + n_gone, sizeof *h->wanted);
 	h->n_wanted = n_gone > 0;
 	h->weight = n_gone;
+	place_owners(&h->endpoints[0], 2, n_gone);
 	h->endpoints[1].generations[0].since_ms = 0;
 	return (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &h->vip), .history = h };
 }
@@ -706,6 +731,96 @@ START_TEST(a_history_that_cannot_be_is_refused)
 }
 END_TEST
 
+// Returns the result of decoding. The message is freed.
+static int send_once(struct message *m, struct message *ret_got)
+{
+	uint8_t *bytes;
+	size_t n;
+	ck_assert_int_eq(message_encode(m, &bytes, &n), 0);
+	if (m->type == MESSAGE_UPDATE)
+		ck_assert_uint_le(n, change_encoded_bytes(m->update.changes.items) + 64);
+	const int code = message_decode(bytes, n, ret_got, nullptr);
+	memory_free(bytes);
+	message_fini(m);
+	return code;
+}
+
+START_TEST(placed_owners_fit_into_one_message_up_to_the_size_limit)
+{
+	static const uint32_t sizes[] = { 0, 8, BUCKET_SET_MAX };
+	for (size_t i = 0; i < 2 * countof(sizes); i++) {
+		const bool is_beyond = i % 2 == 1;
+		const uint32_t size = 1 + bucket_set_size(&(struct bucket_set){ .n_buckets = 1, .n = sizes[i / 2] });
+		struct vip_history *h = history_of(1, 1, 1, true);
+		struct change c = { .key = object_key_of_addr(OBJECT_HISTORY, &h->vip), .history = h };
+		struct message m = { .type = MESSAGE_UPDATE }, got;
+		place_owners(h->endpoints, (HISTORY_MEMBERS_MAX - 1) / size + is_beyond, sizes[i / 2]);
+		ck_assert_int_eq(change_list_append(&m.update.changes, &c), 0);
+		ck_assert_int_eq(send_once(&m, &got), is_beyond ? ERR_MALFORMED : 0);
+		if (!is_beyond)
+			message_fini(&got);
+	}
+}
+END_TEST
+
+static struct owner_report_list some_reports(uint32_t n, uint32_t n_buckets)
+{
+	struct owner_report_list list = {};
+	const struct owner_report r = { test_addr("2001:db8::10"), test_addr("2001:db8:1::1"), 65535, 17, true,
+		                            last_buckets(n_buckets) };
+	while (list.n < n)
+		ck_assert_int_eq(owner_report_list_append(&list, &r), 0);
+	memory_free(r.buckets.items);
+	return list;
+}
+
+static void assert_reports_equal(const struct owner_report_list *a, const struct owner_report_list *b)
+{
+	ck_assert_uint_eq(a->n, b->n);
+	for (const struct owner_report *x = a->items, *y = b->items; x < a->items + a->n; x++, y++) {
+		ck_assert(ip_addr_equal(&x->vip, &y->vip) && ip_addr_equal(&x->dip, &y->dip));
+		ck_assert(x->port == y->port && x->protocol == y->protocol && x->has_forgotten == y->has_forgotten);
+		ck_assert(x->buckets.as_of_ms == y->buckets.as_of_ms && x->buckets.n_buckets == y->buckets.n_buckets);
+		ck_assert(x->buckets.is_by_client == y->buckets.is_by_client && x->buckets.n == y->buckets.n);
+		ck_assert_mem_eq(x->buckets.items, y->buckets.items, x->buckets.n * sizeof *x->buckets.items);
+	}
+}
+
+START_TEST(the_largest_reports_of_moved_flows_come_back_equal)
+{
+	struct message m = { .type = MESSAGE_OWNER_REPORTS,
+		                 .owner_reports = { 7, 900, some_reports(OWNER_REPORTS_MAX, BUCKET_SET_MAX) } };
+	struct message got = sent_and_received(&m);
+	ck_assert(got.owner_reports.version == 7 && got.owner_reports.age_ms == 900);
+	assert_reports_equal(&m.owner_reports.list, &got.owner_reports.list);
+	struct state_command read;
+	uint8_t *bytes;
+	size_t n;
+	ck_assert_int_eq(command_encode(&(struct state_command){ .owner_reports = m.owner_reports.list }, &bytes, &n), 0);
+	ck_assert_int_eq(command_decode(bytes, n, &read, nullptr), 0);
+	assert_reports_equal(&m.owner_reports.list, &read.owner_reports);
+	state_command_fini(&read);
+	memory_free(bytes);
+	message_fini(&got);
+	message_fini(&m);
+}
+END_TEST
+
+START_TEST(reports_that_cannot_be_are_refused)
+{
+	enum damage { TOO_MANY, TOO_MANY_BUCKETS, NO_TABLE, LARGER_TABLE, BEYOND_TABLE, REPEATED_BUCKET, N_DAMAGES };
+	for (enum damage d = 0; d < N_DAMAGES; d++) {
+		struct message m = { .type = MESSAGE_OWNER_REPORTS }, got;
+		m.owner_reports.list =
+			some_reports(d == TOO_MANY ? OWNER_REPORTS_MAX + 1 : 2, d == TOO_MANY_BUCKETS ? BUCKET_SET_MAX + 1 : 2);
+		struct bucket_set *s = &m.owner_reports.list.items[1].buckets;
+		s->n_buckets = d == NO_TABLE ? 0 : s->n_buckets + (d == LARGER_TABLE) - (d == BEYOND_TABLE);
+		s->items[0] += d == REPEATED_BUCKET;
+		ck_assert_msg(send_once(&m, &got) == ERR_MALFORMED, "damage %d", d);
+	}
+}
+END_TEST
+
 START_TEST(every_truncation_and_every_damaged_byte_is_refused_or_read_soundly)
 {
 	struct message m = { .type = MESSAGE_UPDATE,
@@ -773,5 +888,7 @@ SUITE_MAIN("wire", commands_and_snapshots_come_back_equal, an_update_comes_back_
            short_messages_come_back_equal, leases_and_operations_come_back_equal,
            the_estimate_of_a_lease_is_never_too_small, a_message_over_the_limit_is_not_made,
            the_estimate_of_a_change_is_never_too_small, the_largest_history_fits_into_one_message,
-           a_history_that_cannot_be_is_refused, every_truncation_and_every_damaged_byte_is_refused_or_read_soundly,
+           a_history_that_cannot_be_is_refused, placed_owners_fit_into_one_message_up_to_the_size_limit,
+           the_largest_reports_of_moved_flows_come_back_equal, reports_that_cannot_be_are_refused,
+           every_truncation_and_every_damaged_byte_is_refused_or_read_soundly,
            a_snapshot_of_a_newer_format_is_refused_by_name, messages_are_made_or_refused_when_memory_is_short)

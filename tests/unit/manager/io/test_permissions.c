@@ -26,6 +26,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_LEAVE_REQUEST, "XA" },
 		{ MESSAGE_SNAT_ASK, "A" },
 		{ MESSAGE_HEALTH, "A" },
+		{ MESSAGE_OWNER_REPORTS, "A" },
 		{ MESSAGE_STATE_REQUEST, "MOVPT" },
 		{ MESSAGE_NODES_REQUEST, "MOVPTG" },
 		{ MESSAGE_LEASES_REQUEST, "MOVT" },

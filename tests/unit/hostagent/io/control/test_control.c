@@ -394,6 +394,24 @@ START_TEST(the_last_configuration_is_used_while_no_manager_answers)
 }
 END_TEST
 
+// The leader may have no update for this agent, and its backend would then never leave the history.
+START_TEST(the_last_configuration_starts_the_scans_for_moved_flows)
+{
+	set_up();
+	struct store s;
+	fixture_store(&s);
+	const char *const generations[] = { "10.1.1.11", "10.1.2.11", nullptr };
+	struct change history = fixture_history("203.0.113.10", IP_PROTO_TCP, 80, generations);
+	ck_assert_int_eq(store_apply(&s, &history), 0);
+	change_fini(&history);
+	ck_assert_int_eq(test_save_store(&w.dir, &s, &(struct snat_image){}, &(struct error){}), 0);
+	store_fini(&s);
+	start_control();
+	RUN_UNTIL(w.dp.n_scan_slices > 0);
+	tear_down();
+}
+END_TEST
+
 // Its certificate is of another host, until somebody corrects that.
 START_TEST(an_agent_that_has_work_serves_whatever_is_wrong_with_its_certificate)
 {
@@ -1270,6 +1288,7 @@ SUITE_MAIN("agent control", the_start_is_complete_only_with_a_configuration_and_
            another_machine_with_the_hosts_address_is_a_trouble_that_names_both,
            an_update_becomes_the_data_planes_configuration_and_is_kept, an_update_that_changes_nothing_is_not_saved,
            the_last_configuration_is_used_while_no_manager_answers,
+           the_last_configuration_starts_the_scans_for_moved_flows,
            an_agent_that_has_work_serves_whatever_is_wrong_with_its_certificate,
            without_work_it_does_not_start_with_the_certificate_of_another, a_vm_is_attached_by_way_of_the_leader,
            a_command_that_is_not_this_hosts_is_refused_at_once,

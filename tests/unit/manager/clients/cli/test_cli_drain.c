@@ -33,6 +33,7 @@ static uint64_t drained_since_ms = T0;
 static uint64_t version = FIRST_VERSION;
 static bool has_history;
 static bool ends_by_client; // its last generation
+static uint32_t n_merged; // of those in append_history
 static struct error refusal; // of commands, when its code is set
 static int32_t left[8]; // of 10.1.1.11, one each time that its host is asked, the last for ever; -1: no answer
 static uint32_t n_left = 1;
@@ -74,6 +75,15 @@ static void append_history(struct change_list *list)
 		{ .since_ms = T0 + 2 * MINUTE, .n_members = 2, .members = third, .is_by_client = ends_by_client }
 	};
 	struct endpoint_history endpoint = { .port = 80, .protocol = 6, .n_generations = 3, .generations = generations };
+	const struct bucket_set two = { .n_buckets = 1009, .n = 2, .items = (uint32_t[]){ 3, 9 } };
+	struct merged_owner merged[] = {
+		{ .dip = addr_of("10.1.1.11"), .until_s = MERGED_NO_END, .buckets = two },
+		{ .dip = addr_of("10.1.1.12"), .until_s = MERGED_NO_END, .buckets.n_buckets = 1009 },
+		{ .dip = addr_of("10.1.1.13"), .until_s = T0 / 1000, .buckets = two },
+		{ .dip = addr_of("10.1.1.14"), .until_s = MERGED_NO_END }
+	};
+	endpoint.merged = merged;
+	endpoint.n_merged = n_merged;
 	struct vip_history history = { .vip = addr_of("203.0.113.10"), .n_endpoints = 1, .endpoints = &endpoint };
 	struct change put = { .key = object_key_of_addr(OBJECT_HISTORY, &history.vip) };
 	put.history = vip_history_clone(&history);
@@ -404,6 +414,26 @@ START_TEST(a_vip_shows_which_generations_are_by_client)
 }
 END_TEST
 
+START_TEST(a_vip_shows_which_backends_keep_moved_connections)
+{
+	has_history = true;
+	n_merged = 2;
+	played_begin(on_message);
+	CHECK_RUN("ctl vip show 203.0.113.10", 0, "\nweb: 1 backend keeps connections from before a change\n");
+	ck_assert_ptr_null(strstr(ctl_output, "agents search"));
+	played_end();
+	n_merged = 4;
+	played_begin(on_message);
+	CHECK_RUN("ctl vip show 203.0.113.10", 0, "agents search 1 backend",
+	          "\nweb: 2 backends keep connections from before a change\n");
+	CHECK_RUN("ctl vip show 203.0.113.10 -o json | tr -d ' \\n'", 0,
+	          "\"merged\":[{\"dip\":\"10.1.1.14\",\"goes\":null}],"
+	          "\"moved\":[{\"dip\":\"10.1.1.11\",\"goes\":null,\"buckets\":2,\"of_buckets\":1009},"
+	          "{\"dip\":\"10.1.1.13\",\"goes\":\"2026-11-24T11:00:00.000Z\",");
+	played_end();
+}
+END_TEST
+
 START_TEST(the_json_of_a_vip_has_them_too_and_can_be_applied)
 {
 	add_drain("10.1.1.11", "");
@@ -432,4 +462,4 @@ SUITE_MAIN("cli_drain", a_dip_is_drained_and_undrained, a_dip_is_drained_of_one_
            waiting_ends_when_another_operator_undrains, a_dip_that_is_attached_nowhere_has_no_connections,
            waiting_for_one_vip_of_several_is_refused_before_anything_is_done,
            a_vip_shows_which_generations_are_by_client, a_vip_shows_its_drained_dips_and_its_generations,
-           the_json_of_a_vip_has_them_too_and_can_be_applied)
+           a_vip_shows_which_backends_keep_moved_connections, the_json_of_a_vip_has_them_too_and_can_be_applied)

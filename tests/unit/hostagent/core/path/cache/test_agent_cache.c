@@ -320,23 +320,6 @@ START_TEST(a_datagram_for_an_earlier_port_of_the_machine_opens_no_second_flow)
 	end();
 }
 
-// The earlier owner returns a new client's datagram with these further bits. True: the filters then open flows.
-static bool opens_after_detour(uint16_t bits)
-{
-	struct test_frame there = request(0), back = request(0);
-	const struct agent_packet p = fixture_inbound(&f, &there);
-	const uint32_t at = ETH_BYTES + (is_ip6 ? 2 : 4);
-	ck_assert_int_eq(p.verdict, AGENT_TO_UPLINK);
-	store16(test_data(&back) + at,
-	        be16_from((uint16_t)((be16_to(load16(p.frame + at)) + 1) | CHAIN_MARK_ADOPT | bits)));
-	test_fix_checksums(&back);
-	const struct agent_packet delivered = fixture_inbound(&f, &back);
-	ck_assert_int_eq(delivered.verdict, AGENT_TO_VM);
-	services_on_delivered(&f.agent, &delivered);
-	const struct cache_arena arena = { .items = memory.arena };
-	return may_open() && *cache_arena_owner(&arena, test_cache_entry(&memory, CACHE_SERVE)->table, 0) != 0;
-}
-
 // The worker's loop does not clear a struct agent_packet, which may have held a reply of the other family.
 START_TEST(a_packet_of_the_burst_path_gets_a_permit)
 {
@@ -353,19 +336,38 @@ START_TEST(a_packet_of_the_burst_path_gets_a_permit)
 	end();
 }
 
-START_TEST(new_datagrams_take_the_detour_until_the_earlier_owner_is_vacant)
+// Another host has owned all buckets. If it is placed, it has flows in those with the numbers 7 and 500.
+static void put_earlier_owner(bool is_placed)
+{
+	const char *const generations[] = { addr("10.1.2.11"), addr(MACHINE), nullptr };
+	const struct change c = fixture_history(addr(VIP), IP_PROTO_UDP, 53, generations);
+	struct merged_owner owner = { .dip = test_addr(addr("10.1.2.11")),
+		                          .until_s = MERGED_NO_END,
+		                          .buckets = {
+									  .as_of_ms = 1000, .n_buckets = 1009, .n = 2, .items = (uint32_t[]){ 7, 500 } } };
+	const struct endpoint_history placed = { .n_merged = is_placed, .merged = &owner };
+	ck_assert_int_eq(endpoint_history_copy_merged(&placed, c.history->endpoints), 0);
+	(void)change(c);
+}
+
+static bool opens_in(uint32_t bucket)
+{
+	const struct cache_arena arena = { .items = memory.arena };
+	return *cache_arena_owner(&arena, test_cache_entry(&memory, CACHE_SERVE)->table, bucket) != 0;
+}
+
+START_TEST(the_filters_open_datagram_flows_in_all_buckets_but_the_reported_ones)
 {
 	protocol = IP_PROTO_UDP;
 	begin();
+	send_request(0);
 	fixture_change(&f, fixture_cluster());
-	fixture_change(&f, fixture_history(addr(VIP), IP_PROTO_UDP, 53,
-	                                   (const char *const[]){ addr("10.1.2.11"), addr(MACHINE), NULL }));
-	ck_assert(!opens_after_detour(0));
-	client = "198.51.100.8";
-	ck_assert(opens_after_detour(1 << 6));
-	pass(30);
-	client = "198.51.100.9";
-	ck_assert(!opens_after_detour(0));
+	for (int is_placed = 0; is_placed < 2; is_placed++) {
+		put_earlier_owner(is_placed);
+		ck_assert(may_open());
+		for (uint32_t bucket = 0; bucket < 1009; bucket++)
+			ck_assert_int_eq(opens_in(bucket), is_placed && bucket != 7 && bucket != 500);
+	}
 	end();
 }
 
@@ -382,7 +384,7 @@ int main(void)
 		a_change_closes_the_entries_of_a_flow_before_the_flow_itself_ends,
 		an_egress_limit_keeps_the_replies_with_the_agent,
 		a_machine_that_is_its_own_client_is_not_cached,
-		new_datagrams_take_the_detour_until_the_earlier_owner_is_vacant,
+		the_filters_open_datagram_flows_in_all_buckets_but_the_reported_ones,
 		the_filters_open_no_flow_that_needs_more_than_a_list,
 		a_datagram_for_an_earlier_port_of_the_machine_opens_no_second_flow,
 	};

@@ -123,6 +123,7 @@ static int map_once(const struct kube_node_set *nodes, bool is_reversed, struct 
 	const struct kube_slice *slices[SCENE_SLICES];
 	struct kube_group g = { .config = &scene.config,
 		                    .nodes = nodes,
+		                    .awaits_finalize = scene.awaits_finalize,
 		                    .name = kube_vip_name(scene.config.cluster, scene.services[0], name),
 		                    .present = { scene.mapped[0].vip, scene.mapped[1].vip },
 		                    .members = members,

@@ -16,6 +16,7 @@
 
 struct scene {
 	struct kube_mapping_config config;
+	bool awaits_finalize;
 	uint32_t n_nodes; // from 1
 	struct scene_node {
 		enum kube_node_rank rank;

@@ -17,15 +17,25 @@ START_TEST(tcp_and_udp_share_a_port_and_sctp_is_refused)
 	const struct endpoint *e = vip->endpoints;
 	ck_assert_str_eq(vip->name, "prod/shop/s0");
 	ck_assert_str_eq(scene_reasons(0), "UnsupportedProtocol");
-	ck_assert(vip->n_endpoints == 2 && vip->drain_s == LIMIT_DRAIN_S);
+	ck_assert(vip->n_endpoints == 2 && vip->drain_s == DRAIN_DEFAULT_S);
 	ck_assert(!e[0].as_is && e[0].dips[0].port == 30053 && e[0].affinity == AFFINITY_CLIENT);
 	ck_assert(e[1].as_is && e[1].dips[0].port == 53 && e[1].probe.port == 10256);
 	scene.config.proxy_health_port = 0;
 	e = scene_map()->endpoints;
 	ck_assert(e[0].probe.type == PROBE_TCP && e[1].probe.type == PROBE_NONE);
-	ck_assert_uint_eq(map_service("", "'ports':[{'port':53,'protocol':'UDP'}]")->drain_s, DRAIN_DEFAULT_S);
 	ck_assert_str_eq(scene_dips(map_service("", "'ports':[{'port':53,'protocol':'SCTP'}]")->endpoints), "");
 	ck_assert(!scene.outcomes[0].has_family[KUBE_IPV4]);
+}
+END_TEST
+
+START_TEST(tcp_keeps_the_longest_drain_time_until_an_upgrade_is_finalized)
+{
+	scene_begin(2);
+	scene.awaits_finalize = true;
+	ck_assert_uint_eq(map_service("", "'ports':[{'port':53,'protocol':'UDP'}]")->drain_s, DRAIN_DEFAULT_S);
+	ck_assert_uint_eq(map_service("", "'ports':[{'port':80}]")->drain_s, LIMIT_DRAIN_S);
+	scene.awaits_finalize = false;
+	ck_assert_uint_eq(scene_map()->drain_s, DRAIN_DEFAULT_S);
 }
 END_TEST
 
@@ -307,8 +317,9 @@ START_TEST(a_service_learns_that_its_namespace_has_no_egress)
 END_TEST
 
 SUITE_MAIN("kubernetes-mapping", tcp_and_udp_share_a_port_and_sctp_is_refused,
-           only_a_clear_request_places_or_moves_a_vip, dual_stack_takes_the_families_that_pool_and_nodes_have,
-           source_ranges_fail_closed, ports_and_ranges_are_served_up_to_their_limits, a_typo_keeps_the_setting_in_force,
+           tcp_keeps_the_longest_drain_time_until_an_upgrade_is_finalized, only_a_clear_request_places_or_moves_a_vip,
+           dual_stack_takes_the_families_that_pool_and_nodes_have, source_ranges_fail_closed,
+           ports_and_ranges_are_served_up_to_their_limits, a_typo_keeps_the_setting_in_force,
            an_operators_settings_stay, proxy_mode_needs_node_ports, the_older_service_wins_a_shared_address,
            a_service_says_which_limit_it_has_instead_of_an_unclear_one, the_fallback_only_follows_the_pods,
            a_lack_of_memory_gives_no_partial_document, only_the_namespace_of_a_key_limits_its_address,
