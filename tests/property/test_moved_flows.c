@@ -346,9 +346,10 @@ static void end_flows(void)
 
 START_TEST(every_flow_is_found_and_the_history_ends_with_the_last_one)
 {
+	const unsigned seed = test_seed();
 	uint32_t n_outlasted = 0;
 	for (unsigned round = 0; round < 8; round++) {
-		begin(test_seed() * 8 + round);
+		begin(seed * 8 + round);
 		for (uint32_t step = 0; step < 3000; step++) {
 			take_step(step % 1000 < 800);
 			if (pick(500) == 0)
