@@ -222,7 +222,8 @@ START_TEST(an_agent_that_held_a_dip_keeps_the_vip_and_its_history_until_it_is_fo
 	check_converged(&agent);
 	check_converged(&mux);
 	ck_assert_ptr_null(store_lookup_vip(&agent.store, &vip));
-	ck_assert_ptr_null(store_lookup_history(&mux.store, &vip));
+	const struct ip_addr removed = addr_of("10.1.1.11"); // the other backend stays until its agent reports
+	ck_assert(!vip_history_has_dip(store_lookup_history(&mux.store, &vip), &removed));
 	ck_assert_uint_eq(agent.n_snapshots, 1);
 	node_end(&agent);
 	node_end(&mux);
