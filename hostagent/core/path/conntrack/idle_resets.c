@@ -21,17 +21,10 @@ static uint16_t open_port_of(const struct agent *a, struct addr_ref dip)
 	return port != AGENT_NO_PORT && a->port_is_open[port] ? port : AGENT_NO_PORT;
 }
 
-// Returns true if the flow's DIP is neither the present owner of its bucket nor the candidate. A VM's call to itself has
-// no remote in whose name it could be asked.
-static bool has_moved(const struct agent *a, const struct flow_entry *e)
+// A VM's call to itself has no remote in whose name it could be asked.
+static bool is_asked_as_moved(const struct agent *a, const struct flow_entry *e)
 {
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	struct bucket_owners bucket;
-	if (!flow_entry_is_balanced(e) || self_call_is_flow(a, e) || !chain_owners(a, &tuple, &bucket))
-		return false;
-	const struct endpoint_owners *owners = chain_owners_of_flow(a, e);
-	const uint32_t n_present = owners != nullptr && owners->history.has_candidates ? 2 : 1;
-	return chain_position(&bucket, e->dip) >= n_present || chain_is_out(a, e);
+	return flow_entry_is_balanced(e) && !self_call_is_flow(a, e) && chain_has_moved(a, e);
 }
 
 bool idle_resets_ask(struct agent *a, struct flow_entry *e)
@@ -41,7 +34,7 @@ bool idle_resets_ask(struct agent *a, struct flow_entry *e)
 	const uint16_t port = open_port_of(a, e->dip);
 	const bool wants_reset = flow_idles_want_reset(&a->config->idles, e->vip);
 	const bool is_machine = port == a->config->machine_port;
-	if (port == AGENT_NO_PORT || (!wants_reset && !is_machine && !has_moved(a, e)))
+	if (port == AGENT_NO_PORT || (!wants_reset && !is_machine && !is_asked_as_moved(a, e)))
 		return false;
 	(void)fastpath_unpack(a, e);
 	if (!idle_resets_queue(a, e, is_machine && !wants_reset ? WORD_QUERY_SOCKET : WORD_QUERY_VM, 0))
