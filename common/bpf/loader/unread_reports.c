@@ -69,7 +69,7 @@ uint32_t unread_reports_count_remapped_direct(uint32_t port_index)
 	uint32_t n = 0;
 	if (fd < 0 || !listen_for_answers(fd, port_index))
 		return 0;
-	for (uint64_t i = 0; request_report(fd, (const uint8_t[6]){}, CACHE_RECORD_FORMAT, i, &report); i++)
+	for (uint64_t i = 0; request_report(fd, (const uint8_t[6]){}, CACHE_RECORD_FORMAT, 0, i, &report); i++)
 		n += (report.traits & CACHE_DIRECT) != 0 && report.remap != 0;
 	return n;
 }
