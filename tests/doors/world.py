@@ -34,7 +34,7 @@ OTHER_LISTS = {"hosts": "name|address6?|drained_since|outside", "muxes": "name|a
                "join-tokens": ".*"}
 REPORT = re.compile(r"Sanitizer|runtime error: ")
 # These keys hold what the agent and the managers observe at times of their own.
-OBSERVED = {"state", "health", "health_text", "status", "grade", "served", "flows", "host_gone", "port_closed", "sampled_ms", "traffic", "usage"}
+OBSERVED = {"state", "health", "health_text", "status", "grade", "served", "flows", "host_gone", "port_closed", "unhealthy", "sampled_ms", "traffic", "usage"}
 
 
 def configured(value):

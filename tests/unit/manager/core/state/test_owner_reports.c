@@ -10,6 +10,7 @@
 
 #include "common/base/scope.h"
 #include "common/model/schema.h"
+#include "common/model/stored_causes.h"
 #include "common/packet/headers.h"
 #include "manager/core/state/generations.h"
 #include "manager/core/state/owner_intake.h"
@@ -48,9 +49,17 @@ static void begin(uint32_t schema)
 		attach(number);
 }
 
+// A backend that the command adds passes its first probe at once.
 static void apply_at(uint64_t at_ms, const char *command)
 {
 	(void)must_apply_at(&state, TEST_TIME_MS + at_ms, command, nullptr);
+	for (uint32_t i = state.store.unhealthy.n; i-- > 0;) {
+		const struct store_mark *mark = store_mark_at(&state.store.unhealthy, i);
+		char text[128];
+		text_format(text, sizeof text, "-unhealthy 10.1.1.%u 203.0.113.10 tcp 80", mark->key.addr.bytes[15]);
+		if (cause_probe_is_awaited(mark->info.cause))
+			(void)must_apply_at(&state, TEST_TIME_MS + at_ms, text, nullptr);
+	}
 }
 
 static const struct vip_history *history(void)
