@@ -2,6 +2,7 @@
 // the machine for lost (docs/internals/failover.md). The filters have no key, so the echo is the probe itself.
 #pragma once
 
+#include "common/bpf/lib/redirect.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/bpf/decap.h"
 

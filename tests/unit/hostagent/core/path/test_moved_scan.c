@@ -93,7 +93,8 @@ static void send_reply(uint16_t client_port, uint8_t flags)
 
 static void open_flows(uint32_t n)
 {
-	for (uint16_t client_port = 10000; client_port < 10000 + n; client_port++) {
+	for (uint32_t i = 0; i < n; i++) {
+		const uint16_t client_port = (uint16_t)(10000 + i);
 		send_request(client_port, TCP_SYN);
 		send_reply(client_port, TCP_SYN | TCP_ACK);
 		send_request(client_port, TCP_ACK);

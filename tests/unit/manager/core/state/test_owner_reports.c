@@ -417,14 +417,14 @@ END_TEST
 
 struct intake_case {
 	const char *what;
-	bool is_queued;
 	const char *host; // null: the DIP's
 	uint32_t schema; // 0: the newest
-	bool lacks_change; // a mux does
 	uint32_t scan_ms; // the duration of the scan, which ends 2 s after the muxes were sampled
+	uint16_t port; // 0: the endpoint's
+	bool is_queued;
+	bool lacks_change; // a mux does
 	bool has_forgotten;
 	bool is_after_drain_s;
-	uint16_t port; // 0: the endpoint's
 };
 
 START_TEST(the_leader_proposes_a_report_only_if_no_flow_can_have_escaped_it)
