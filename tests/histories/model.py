@@ -257,7 +257,7 @@ class History:
     def restore_with(self, machine, command, *options):
         backup = self.choose(list(self.contacts.backups))
         self.contacts.repair(machine)
-        if not self.count(command, machine.ctl(*command.split(), backup, *options)):
+        if not self.count(command, machine.ctl(*command.split(), backup, "--old-certificates", "keep", *options)):
             return False
         self.warned_of |= self.acknowledged  # going back to the backup is what the command is for
         if machine.leads():  # otherwise the backup went to another machine's manager

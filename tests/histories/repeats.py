@@ -153,7 +153,8 @@ def restore(world):
         second.power_on()
         wait_until_well(second, 1)
 
-    return new, ("init", "--yes", "--restore", f"{SAFE}/site.ananta", *AUTHORITY, "--address", new.address, "--name", "server1", *ROLES), check
+    return new, ("init", "--yes", "--restore", f"{SAFE}/site.ananta", *AUTHORITY, "--address", new.address, "--name", "server1", *ROLES,
+                 "--old-certificates", "keep"), check
 
 
 def upgrade(world):

@@ -20,10 +20,10 @@ CONNECTIONS = 100
 UNITS = ("ananta-manager", "ananta-mux", "ananta-agent")
 
 
-def follow(server, heading, block=0, page=PAGE):
+def follow(server, heading, block=0, page=PAGE, options=""):
     """Runs one of a section's commands. Those that only read do not count."""
     scripts = [command.script for command in commands_of(section(page, heading)) if not command.only_reads]
-    return server.run("sh", "-ec", scripts[block], timeout_s=300)
+    return server.run("sh", "-ec", f"{scripts[block].rstrip()} {options}" if options else scripts[block], timeout_s=300)
 
 
 def run_printed_join(server, done):
@@ -239,7 +239,7 @@ class LostServers(Site):
         for wrong in (("--restore", "/etc/hosts"), ("--authority", "/root/safe")):
             self.assertEqual(first.anantactl("init", *wrong, check=False).returncode, 2)
         self.assertEqual(first.run("ls", "/etc/ananta").stdout, "")
-        self.assertEqual(follow(first, "Restore a site").stderr, "")
+        self.assertEqual(follow(first, "Restore a site", options="--old-certificates keep").stderr, "")
         self.wait_until_served_by(first)
         self.assertIn("Nothing needs to change", follow(first, "Restore a site").stdout)
         run_printed_join(second, follow(first, "Restore a site", 1))

@@ -57,7 +57,7 @@ def managers_with(binaries, release, directory, name):
     """Running, with the data that the answers of this name are about."""
     with managers_on(binaries, None if name == "backup" else f"{directory}/{name}") as cluster:
         if name == "backup":
-            cluster.anantactl("cluster", "restore", f"{release}/backup.ananta")
+            cluster.anantactl("cluster", "restore", f"{release}/backup.ananta", "--old-certificates", "keep")
         yield cluster
 
 

@@ -5,6 +5,7 @@
 #include "common/base/scope.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/schema.h"
 #include "common/model/value_text.h"
 
 static bool has_id(const struct paged_array *a, const struct ip_addr *id)
@@ -40,8 +41,9 @@ static int complete_revocation(const struct store *s, const struct standing *old
 static int check_cutoff(const struct store *s, const struct standing *old, const struct standing *next, uint64_t now_ms,
                         struct error *err)
 {
-	if (!identity_is_client(next->who.role) || next->revoked_ms > now_ms ||
-	    (old != nullptr && old->state != STANDING_ADMITTED))
+	// A node has a cut-off only after a readmission, which the leader repeats if a restore has lost it.
+	const bool may_be_cut_off = identity_is_client(next->who.role) || s->schema >= SCHEMA_EXPLICIT;
+	if (!may_be_cut_off || next->revoked_ms > now_ms || (old != nullptr && old->state != STANDING_ADMITTED))
 		return error_set(err, ERR_INVALID, "a cut-off needs an admitted client, and a time that has passed");
 	return old != nullptr ? 0 : site_size_check_room(s, SITE_REVOCATIONS, err);
 }

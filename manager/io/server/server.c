@@ -85,7 +85,7 @@ static void on_restored(void *user)
 {
 	struct server *s = user;
 	s->has_updates = s->is_other = true;
-	admission_review(s);
+	admission_on_restored(s);
 }
 
 static void on_cluster_made(const struct error *err, uint64_t version, void *user)

@@ -21,6 +21,7 @@
 #include "manager/io/services/members_service.h"
 #include "manager/io/snat_stats.h"
 #include "manager/io/trust/last_seen.h"
+#include "manager/io/trust/revocation_file.h"
 
 #define TENANT_CONNS_MAX 32 // of one certificate
 
@@ -33,11 +34,30 @@ struct admission {
 	uint32_t generation; // of the credentials, at the last review
 	uint64_t n_refused; // counters
 	uint64_t n_refused_replicas;
+	struct revocation_file revocations;
 };
+
+static int check_cutoff_of_persons(const struct server *s, const struct certificate *c, struct error *err)
+{
+	if (c->identity.role != IDENTITY_OPERATOR && c->identity.role != IDENTITY_VIEWER)
+		return 0;
+	const struct standing *cutoff =
+		revocation_file_lookup_lost(&s->admission->revocations, s, &revocation_of_all_persons);
+	if (cutoff == nullptr)
+		cutoff = store_lookup_standing(&server_readable_state(s)->store, &revocation_of_all_persons);
+	if (cutoff == nullptr || !standing_covers(cutoff, c->from_s, c->fingerprint))
+		return 0;
+	return error_because(err, REASON_REVOKED,
+	                     "the certificate of %s is older than the site's restore; ask an operator for a new one",
+	                     IDENTITY_TEXT(&c->identity));
+}
 
 static int check_revocation(const struct server *s, const struct certificate *c, struct error *err)
 {
 	const struct store *store = &server_readable_state(s)->store;
+	TRY(check_cutoff_of_persons(s, c, err));
+	TRY(standing_check(revocation_file_lookup_lost(&s->admission->revocations, s, &c->identity), c->from_s,
+	                   c->fingerprint, err));
 	const int code =
 		standing_check(tenant_rules_lookup_revocation(store, &c->identity), c->from_s, c->fingerprint, err);
 	// The revocation status of a revoked host does not show that it was removed afterwards.
@@ -270,14 +290,41 @@ void admission_review(struct server *s)
 
 void admission_on_applied(struct server *s, const struct change_list *changes)
 {
+	struct revocation_file *f = &s->admission->revocations;
+	bool needs_review = false;
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		const bool is_node = c->key.kind == OBJECT_MUX || c->key.kind == OBJECT_HOST;
-		if (c->key.kind == OBJECT_STANDING || (is_node && c->is_delete)) {
-			admission_review(s);
-			return;
-		}
+		needs_review |= c->key.kind == OBJECT_STANDING || (is_node && c->is_delete);
+		f->is_stale |= c->key.kind == OBJECT_STANDING || c->key.kind == OBJECT_CLUSTER;
 	}
+	if (f->is_stale) // before the command is answered
+		revocation_file_update(f, s);
+	if (needs_review)
+		admission_review(s);
+}
+
+void admission_on_restored(struct server *s)
+{
+	s->admission->revocations.is_stale = true;
+	revocation_file_update(&s->admission->revocations, s);
+	admission_review(s);
+}
+
+static int init(struct server *s)
+{
+	revocation_file_load(&s->admission->revocations, &s->config);
+	return 0;
+}
+
+static void restore_revocations(struct server *s)
+{
+	revocation_file_propose(&s->admission->revocations, s);
+}
+
+static void fini(struct server *s)
+{
+	revocation_copy_fini(&s->admission->revocations.copy);
 }
 
 static void tick(struct server *s)
@@ -288,6 +335,7 @@ static void tick(struct server *s)
 		admission_review(s);
 	}
 	replica_review_peers(s->replica);
+	revocation_file_update(&s->admission->revocations, s);
 }
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
@@ -295,8 +343,17 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 	snat_stats_put(counters, n, "ownership_open", !store_enforces_ownership(&s->machine.state.store));
 	snat_stats_put(counters, n, "refused_revoked", s->admission->n_refused);
 	snat_stats_put(counters, n, "refused_replicas", s->admission->n_refused_replicas);
+	snat_stats_put(counters, n, "revocations_former_site", (uint32_t)s->admission->revocations.copy.former_site);
 }
 
 const struct service admission_hooks = {
-	SERVICE_STATE(admission), .accept_peer = on_accept, .reuse_peer = on_reuse, .tick = tick, .fill = fill,
+	SERVICE_STATE(admission),
+	.accept_peer = on_accept,
+	.reuse_peer = on_reuse,
+	.tick = tick,
+	.fill = fill,
+	.init = init,
+	.fini = fini,
+	.begin = restore_revocations,
+	.second = restore_revocations,
 };

@@ -6,6 +6,8 @@
 // Reviews the open connections if the applied changes include a revocation status or the removal of a node. Every
 // manager calls it.
 void admission_on_applied(struct server *s, const struct change_list *changes);
+// Does the same after a backup or a snapshot has replaced the state.
+void admission_on_restored(struct server *s);
 // Closes the connections that may not stay.
 void admission_review(struct server *s);
 // Returns true if this connection may use the Raft port, and otherwise audits its refusal. It is a replica_admits_fn.

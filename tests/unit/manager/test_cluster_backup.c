@@ -10,6 +10,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/wire/changes.h"
+#include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 
@@ -201,7 +202,8 @@ START_TEST(a_backup_from_below_the_floor_is_raised_and_followed_by_a_snapshot)
 {
 	begin(1);
 	write_backup("old", 42);
-	CHECK_RUN("ctl cluster restore $DIR/old && ctl cluster status -o json", 0, "restored", "\"schema\": 17,");
+	CHECK_RUN("ctl cluster restore $DIR/old --old-certificates keep && ctl cluster status -o json", 0, "restored",
+	          "\"schema\": 17,");
 	for (uint32_t ms = 0; ctl_run("ls $DIR/1/snapshot-*[0-9]") != 0; ms += CLUSTER_POLL_MS) {
 		ck_assert_uint_lt(ms, CLUSTER_WAIT_MS);
 		clock_sleep(CLUSTER_POLL_MS);
@@ -227,10 +229,11 @@ START_TEST(nodes_keep_their_state_until_the_restore_whatever_is_applied)
 	CHECK_RUN("ctl cluster restore $DIR/unusable --yes", 1, "cannot be used");
 	CHECK_RUN("ctl cluster backup $DIR/early --yes", 0, ", 1 VIPs");
 	write_backup("wrong", 42);
-	CHECK_RUN("ctl cluster restore $DIR/wrong --yes", 0, "restored", "warning: vip 203.0.113.99");
+	CHECK_RUN("ctl cluster restore $DIR/wrong --yes --old-certificates keep", 0, "restored",
+	          "warning: vip 203.0.113.99");
 	RUN_UNTIL(&loop, leader_counter("restore_needed") == 1 || mux.n_snapshots > 1);
 	ck_assert_uint_eq(mux.n_snapshots, 1);
-	CHECK_RUN("ctl cluster restore $DIR/backup", 0, "restored");
+	CHECK_RUN("ctl cluster restore $DIR/backup --old-certificates keep", 0, "restored");
 	end_with_vip(&mux, "203.0.113.10");
 }
 END_TEST
@@ -322,7 +325,110 @@ START_TEST(the_only_manager_of_a_site_founds_no_cluster_until_a_restore_asks_for
 }
 END_TEST
 
-SUITE_MAIN("cluster_backup", a_backup_keeps_the_file_that_it_replaces_unless_it_has_all_of_it,
+#define AS(who) "ctl --tls $DIR/" who " vip list"
+
+static void issue(const char *name, const char *identity)
+{
+	char dir[128];
+	text_format(dir, sizeof dir, "%s/%s", cluster.dir, name);
+	test_pki_write(dir, identity);
+}
+
+static void back_up_with_persons(uint32_t n_managers)
+{
+	begin(n_managers);
+	issue("bob", "operator/bob");
+	issue("eve", "viewer/eve");
+	cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:8080");
+	CHECK_RUN("ctl cluster backup $DIR/backup", 0, "written");
+}
+
+#define LISTS_BOB "ctl pki list | grep '^operator/bob  *revoked *-'"
+
+static void await_success(const char *command)
+{
+	uv_loop_init(&loop);
+	RUN_UNTIL(&loop, ctl_run(command) == 0);
+	ck_assert_int_eq(uv_loop_close(&loop), 0);
+}
+
+START_TEST(a_revocation_survives_the_loss_of_data_and_a_restore_until_it_is_forgotten)
+{
+	back_up_with_persons(3);
+	CHECK_RUN("ctl pki revoke operator/bob && ctl pki revoke viewer/eve", 0, "revoked");
+	const uint64_t version = cluster_must(&cluster, "settings 60");
+	CHECK_RUN("ctl pki forget viewer/eve", 0, "forgotten");
+	for (uint32_t i = 0; i < 3; i++)
+		cluster_wait_version(&cluster, i, version + 1);
+	lose_everything();
+	CHECK_RUN("! " AS("bob"), 0, "revoked");
+	CHECK_RUN("ctl cluster restore $DIR/backup && ! " AS("bob"), 0, "restored", "revoked");
+	CHECK_RUN(AS("eve"), 0, "203.0.113.10");
+	await_success(LISTS_BOB);
+	CHECK_RUN("ctl pki forget operator/bob && ctl cluster transfer && " AS("bob"), 0, "203.0.113.10");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_readmitted_node_keeps_its_new_certificate_and_does_not_regain_its_old_one)
+{
+	char dir[128];
+	back_up_with_persons(1);
+	issue("stolen", "mux/mux1");
+	const uint64_t now_s = clock_ms(CLOCK_REALTIME) / 1000;
+	text_format(dir, sizeof dir, "%s/new", cluster.dir);
+	test_pki_write_of(dir, "mux/mux1", &(struct pki_validity){ now_s - 60, now_s + 3600 });
+	CHECK_RUN("ctl pki revoke mux/mux1 && ctl pki admit mux/mux1 -f $DIR/new/tls.crt", 0, "admitted");
+	lose_everything();
+	CHECK_RUN("ctl cluster restore $DIR/backup && ! " AS("stolen"), 0, "is revoked");
+	CHECK_RUN(AS("new") " 2>&1 | grep revoked", 1, "");
+	await_success("ctl pki forget mux/mux1"); // the state has it again
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_revocation_survives_a_disk_that_goes_back)
+{
+	back_up_with_persons(1);
+	cluster_kill(&cluster, 0, SIGTERM);
+	CHECK_RUN("cp -a $DIR/1 $DIR/disk", 0, "");
+	cluster_start(&cluster, 0);
+	CHECK_RUN("ctl pki revoke operator/bob", 0, "revoked");
+	cluster_kill(&cluster, 0, SIGKILL);
+	CHECK_RUN("rm -r $DIR/1 && mv $DIR/disk $DIR/1", 0, "");
+	cluster_start(&cluster, 0);
+	CHECK_RUN("! " AS("bob"), 0, "revoked");
+	await_success(LISTS_BOB);
+	cluster_end(&cluster);
+}
+END_TEST
+
+static void lose_revocations_too(void)
+{
+	cluster_kill(&cluster, 0, SIGKILL);
+	CHECK_RUN("rm -r $DIR/1 $DIR/tls1/revocations", 0, "");
+	cluster_start(&cluster, 0);
+	(void)cluster_leader(&cluster);
+}
+
+START_TEST(without_a_copy_old_personal_certificates_stay_valid_only_on_request)
+{
+	back_up_with_persons(1);
+	lose_revocations_too();
+	CHECK_RUN("ctl cluster restore $DIR/backup --old-certificates keep && " AS("bob"), 0, "203.0.113.10");
+	lose_revocations_too();
+	CHECK_RUN("ctl cluster restore $DIR/backup --yes && ctl vip list", 0, "are refused", "203.0.113.10");
+	CHECK_RUN("! " AS("bob") " && ! " AS("eve"), 0, "older than the site's restore");
+	CHECK_RUN("ctl pki forget operator/all-before-restore && " AS("bob"), 0, "203.0.113.10");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("cluster_backup", a_readmitted_node_keeps_its_new_certificate_and_does_not_regain_its_old_one,
+           a_revocation_survives_the_loss_of_data_and_a_restore_until_it_is_forgotten,
+           a_revocation_survives_a_disk_that_goes_back,
+           without_a_copy_old_personal_certificates_stay_valid_only_on_request,
+           a_backup_keeps_the_file_that_it_replaces_unless_it_has_all_of_it,
            the_only_manager_of_a_site_founds_no_cluster_until_a_restore_asks_for_it,
            a_new_cluster_goes_on_where_the_backup_of_the_lost_one_was_written,
            a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any,

@@ -11,6 +11,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/input_file.h"
 #include "common/io/os/new_file.h"
@@ -251,7 +252,8 @@ static int delete_early_vips(struct cli *cli, struct error *err)
 }
 
 // A new cluster may be at an earlier schema than the backup, and takes nothing of a later one. One that is in service refuses the backup as it is.
-static int prepare_cluster(struct cli *cli, const struct backup_file *f, struct error *err)
+static int prepare_cluster(struct cli *cli, const struct backup_file *f, enum old_certificates choice,
+                           struct error *err)
 {
 	uint32_t schema = f->summary.schema;
 	bool needs_restore = true;
@@ -268,7 +270,10 @@ static int prepare_cluster(struct cli *cli, const struct backup_file *f, struct 
 		return err->code;
 	if (schema > SCHEMA_OLDEST && schema_raise(cli, &schema, &is_raised, err) != 0)
 		return err->code;
-	return has_vips && schema >= f->summary.schema ? delete_early_vips(cli, err) : 0;
+	if (schema < f->summary.schema) // the managers will refuse the backup
+		return 0;
+	TRY(old_certificates_settle(cli, choice, f->summary.cluster.cluster_id, err));
+	return has_vips ? delete_early_vips(cli, err) : 0;
 }
 
 static void warn_of_walls(const struct store *before, const struct summary *backup)
@@ -368,20 +373,21 @@ static int send_parts(struct cli *cli, const uint8_t *bytes, size_t n, uint64_t 
 	return 0;
 }
 
-static int restore_file(struct cli *cli, const struct backup_file *f, uint64_t *ret_version, struct error *err)
+static int restore_file(struct cli *cli, const struct backup_file *f, enum old_certificates choice,
+                        uint64_t *ret_version, struct error *err)
 {
-	if (repair_found_cluster(cli, err) != 0 || prepare_cluster(cli, f, err) != 0)
+	if (repair_found_cluster(cli, err) != 0 || prepare_cluster(cli, f, choice, err) != 0)
 		return err->code;
 	return send_parts(cli, f->snapshot, f->n_snapshot, ret_version, err);
 }
 
-int backup_load(struct cli *cli, const char *path, struct error *err)
+int backup_load(struct cli *cli, const char *path, enum old_certificates choice, struct error *err)
 {
 	struct backup_file f = { 0 };
 	uint64_t version;
 	int code = read_backup(path, &f, err);
 	if (code == 0)
-		code = restore_file(cli, &f, &version, err);
+		code = restore_file(cli, &f, choice, &version, err);
 	memory_free(f.bytes);
 	return code;
 }
@@ -392,11 +398,12 @@ enum status backup_restore(struct cli *cli, const char *operand)
 	uint64_t version = 0;
 	struct error err = { 0 };
 	enum status status = STATUS_USAGE;
-	if (read_backup(operand, &f, &err) != 0)
+	enum old_certificates choice = OLD_CERTIFICATES_UNDECIDED;
+	if (old_certificates_read(cli->options, &choice, &err) != 0 || read_backup(operand, &f, &err) != 0)
 		cli_complain("%s", err.text);
 	else
 		status = cli_connect(cli);
-	if (status == STATUS_DONE && restore_file(cli, &f, &version, &err) != 0)
+	if (status == STATUS_DONE && restore_file(cli, &f, choice, &version, &err) != 0)
 		status = cli_report(&err);
 	if (status == STATUS_DONE) {
 		print_done(cli, "restored", operand, version, &f, NULL);

@@ -383,7 +383,7 @@ const struct command cluster_commands[] = {
 	{ "cluster", "backup", CHANGES, TOPIC_SITE, "write the managers' whole state to a file",
 	  "cluster backup monday.ananta", .run = backup_write, OPERANDS(OPERAND("FILE", VALUE_TEXT)), OPTIONS(OPTION_YES) },
 	{ "cluster", "restore", CHANGES, TOPIC_SITE, "restore a backup into a new site", "cluster restore monday.ananta",
-	  .run = backup_restore, OPERANDS(OPERAND("FILE", VALUE_TEXT)), OPTIONS(OPTION_YES) },
+	  .run = backup_restore, OPERANDS(OPERAND("FILE", VALUE_TEXT)), OPTIONS(OPTION_YES, OPTION_OLD_CERTIFICATES) },
 	{ "cluster", "inspect", READS, TOPIC_SITE, "print the configuration in a backup, as `export` prints a site's",
 	  "cluster inspect monday.ananta", .run = backup_print, .refuses_empty_values = true,
 	  OPERANDS(OPERAND("FILE", VALUE_TEXT)),

@@ -1,6 +1,7 @@
 // The verbs of `anantactl cluster` that have files of their own.
 #pragma once
 
+#include "manager/clients/cli/cluster/old_certificates.h"
 #include "manager/clients/cli/shell/command.h"
 
 // Runs `cluster add`: registers a manager, and waits until it has a vote.
@@ -22,7 +23,7 @@ NODISCARD int member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader
 // Saves the whole state to a file, as `cluster backup` does. Call cli_connect first.
 NODISCARD int backup_save(struct cli *cli, const char *path, struct error *err);
 // Restores the whole state from a file, as `cluster restore` does. Call cli_connect first.
-NODISCARD int backup_load(struct cli *cli, const char *path, struct error *err);
+NODISCARD int backup_load(struct cli *cli, const char *path, enum old_certificates choice, struct error *err);
 
 struct backup_facts {
 	uint64_t cluster_id;

@@ -27,6 +27,7 @@ struct site_request {
 	const char *authority; // the directory of a CA that exists
 	const char *restore; // the file of a backup
 	struct backup_facts backup;
+	enum old_certificates old_certificates;
 	struct ip_addr manager; // of `join`
 	bool takes_token_roles; // `join` was given no --roles
 	uint32_t n_managers; // before this machine joins, as the managers say

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/request.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/list_reader.h"
 #include "common/base/scope.h"
@@ -97,6 +98,11 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 		return error_prefix(err, "--port: ");
 	if (r->restore != nullptr && read_backup(r, err) != 0)
 		return error_prefix(err, "--restore: ");
+	if (old_certificates_read(o, &r->old_certificates, err) != 0)
+		return ERR_INVALID;
+	const bool keeps_ca = r->authority != nullptr || access(SITE_AUTHORITY_DIR "/ca.key", F_OK) == 0;
+	if (r->old_certificates == OLD_CERTIFICATES_UNDECIDED && r->restore != nullptr && !options_has(o, "--dry-run"))
+		r->old_certificates = keeps_ca ? old_certificates_ask(o) : OLD_CERTIFICATES_KEEP; // a new CA ends them
 	if (read_fabric(o, r, err) != 0)
 		return ERR_INVALID;
 	return r->pool != nullptr && read_pool(r, err) != 0 ? error_prefix(err, "--pool: ") : 0;

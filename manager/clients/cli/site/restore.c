@@ -20,7 +20,7 @@ static int load_backup(const struct site_request *r, struct error *err)
 		return 0;
 	SCOPED(cli_fini) struct cli cli = {};
 	TRY(site_cluster_connect_operator(&cli, err));
-	return backup_load(&cli, r->restore, err);
+	return backup_load(&cli, r->restore, r->old_certificates, err);
 }
 
 // The site's old managers yield to this one when they come back. If one of them leads at this very moment, the site was

@@ -431,6 +431,7 @@ const struct command site_commands[] = {
 	          OPTION("--pool", "ADDRESSES,...", VALUE_TEXT,
 	                 "unused addresses for the pool \"default\": prefixes, ranges A-B or single ones", .is_list = true),
 	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`"),
+	          OPTION_OLD_CERTIFICATES,
 	          OPTION("--announce", "HOW", VALUE_TEXT,
 	                 "how a new site announces VIPs: bgp, which also turns locators on, or segment (default: segment, "
 	                 "unless this machine has BGP)",
