@@ -24,6 +24,8 @@ struct document_editor {
 	// Returns a word of the list `field` as the document spells it, or NULL with an error. May be NULL.
 	json_t *(*respell)(void *user, const char *field, const char *word, struct error *err);
 	void *user;
+	// Returns the value that `FIELD=-` writes, or NULL if it deletes the field. May be NULL.
+	json_t *(*make_removal)(const char *field);
 };
 
 // Applies one assignment. On failure it returns ERR_INVALID, and may have changed the document in part.

@@ -24,6 +24,9 @@ void protections_compare_settings(const struct store *s, const struct cluster_se
 // Overwrites *lost with the access lists and limits that this change of a VIP weakens. NULL means no VIP.
 void protections_compare_vips(const struct vip_config *before, const struct vip_config *after,
                               struct lost_protections *lost);
+// Returns true if the access list `after` admits a source that `before` does not.
+bool protections_access_opens(const struct access_rule *before, uint32_t n_before, const struct access_rule *after,
+                              uint32_t n_after);
 // Overwrites *lost with the services that this change of a group opens to every source. NULL means no group.
 void protections_compare_groups(const struct security_group *before, const struct security_group *after,
                                 struct lost_protections *lost);

@@ -115,6 +115,18 @@ static int check_body(struct api_call *call, const json_t *args, const struct ta
 	return 0;
 }
 
+// Refuses a replacement that would lift a placer's restriction by omitting it.
+static int check_omissions(struct api_call *call, const json_t *args, const struct target *t, const struct grant *after)
+{
+	SCOPED(change_fini) struct change named = {};
+	struct lost_protections lost;
+	if (t->who.role != IDENTITY_PLACER)
+		return 0;
+	TRY(grant_edit_read(call, args, &t->who, t->grant, &named));
+	protections_compare_grants(named.grant, after, &lost);
+	return lost.n == 0 ? 0 : api_refuse(call, "%s if the list is omitted; repeat it, or give []", lost.items[0]);
+}
+
 static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, json_t **ret_result)
 {
 	struct target t = {};
@@ -128,7 +140,10 @@ static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, 
 		error_rename_field(&call->err, "vip_prefixes");
 	if (strcmp(call->err.field, "max-dips") == 0)
 		error_rename_field(&call->err, "max_dips");
-	return code != 0 ? code : submit_grant(call, args, &t, &c, ret_result);
+	if (code != 0)
+		return code;
+	TRY(check_omissions(call, args, &t, c.grant));
+	return submit_grant(call, args, &t, &c, ret_result);
 }
 
 static int attempt_put(struct api_call *call, json_t *args, json_t **ret_result)

@@ -1,7 +1,9 @@
 // Starts, moves and stops a VM by its name and network. The managers find or allocate its addresses.
 #include "common/base/scope.h"
+#include "common/tls/credentials.h"
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/api/addresses/attachment.h"
+#include "manager/clients/api/names/vm_lookup.h"
 #include "manager/clients/rpc/network_cache.h"
 #include "manager/clients/documents/network_json.h"
 
@@ -21,6 +23,33 @@ static void restore_address(struct client *c, struct attachment *a)
 		a->changes[1].policy->dip = dip->dip;
 }
 
+// Builds a policy that the request names in part on the member's stored one, so that the member keeps its other groups
+// and limits. The managers do this for a start, and they answer no query of a host.
+static int keep_protections(struct api_call *call, const json_t *args, struct attachment *a)
+{
+	const struct dip_info *dip = &a->changes[0].dip;
+	struct change *put = &a->changes[1];
+	const struct dip_policy *old = nullptr;
+	if (a->n == 1 || dip->move.step == MOVE_START ||
+	    credentials_certificate(call->managers->credentials)->identity.role == IDENTITY_AGENT)
+		return 0;
+	TRY(vm_lookup_fetch(call->client, dip->vm, &call->state, &call->err));
+	for (uint32_t i = 0; old == nullptr && i < call->state.policies.n; i++) {
+		const struct dip_policy *p = store_policy(&call->state, i);
+		const struct network *n = vm_lookup_network(&call->state, &p->dip);
+		old = n != nullptr && ip_addr_equal(&n->id, &dip->move.network) ? p : nullptr;
+	}
+	if (old == nullptr)
+		return 0;
+	change_fini(put);
+	if (attachment_read_policy(args, old, put, &call->err) != 0)
+		return api_bad_request(call);
+	put->key.addr = dip->dip;
+	if (put->policy != nullptr)
+		put->policy->dip = dip->dip;
+	return 0;
+}
+
 static int submit_step(struct api_call *call, const json_t *args, enum move_step step, const char *what,
                        json_t **ret_result)
 {
@@ -30,6 +59,7 @@ static int submit_step(struct api_call *call, const json_t *args, enum move_step
 	if (step != MOVE_STOP)
 		TRY(addresses_check_interface(call, &a.changes[0].dip));
 	restore_address(call->client, &a);
+	TRY(keep_protections(call, args, &a));
 	struct submission s = { .changes = { a.n, a.n, a.changes }, .wants_members = true };
 	const int code = api_submit(call, args, &s);
 	const bool is_unknown = code == ERR_NOT_FOUND && strcmp(call->err.field, "network") == 0;

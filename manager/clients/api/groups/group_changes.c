@@ -89,6 +89,5 @@ static json_t *make_group(struct api_call *call, const void *group)
 	return group_json_make(group);
 }
 
-const struct document_kind group_documents = {
-	OBJECT_GROUP, locate_group, groups_show, groups_put, make_group, nullptr
-};
+const struct document_kind group_documents = { OBJECT_GROUP, locate_group, groups_show, groups_put,
+	                                           make_group,   nullptr,      nullptr };

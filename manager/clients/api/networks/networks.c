@@ -240,5 +240,5 @@ static json_t *make_network(struct api_call *call, const void *network)
 }
 
 const struct document_kind network_documents = {
-	OBJECT_NETWORK, locate_network, networks_show, networks_put, make_network, nullptr,
+	OBJECT_NETWORK, locate_network, networks_show, networks_put, make_network, nullptr, nullptr,
 };

@@ -39,7 +39,8 @@ static int edit_document(struct api_call *call, json_t *args, json_t *document, 
 {
 	const json_t *assignments = json_object_get(args, "assignments");
 	json_auto_t *schema = document_schema_of(call->documents->kind);
-	const struct document_editor editor = { schema, call->documents->make_item, warnings, respell_word, call->client };
+	const struct document_editor editor = { schema,       call->documents->make_item,   warnings, respell_word,
+		                                    call->client, call->documents->make_removal };
 	int code = 0;
 	for (size_t i = 0; code == 0 && i < json_array_size(assignments); i++)
 		code = document_edit_apply(&editor, document, json_string_value(json_array_get(assignments, i)), &call->err);

@@ -19,6 +19,7 @@ struct document_kind {
 	edit_fn *put; // takes the argument "document"
 	json_t *(*make)(struct api_call *call, const void *object); // returns a stored object's document, or NULL
 	json_t *(*make_item)(const char *field, const json_t *items, const char *text, struct error *err); // may be NULL
+	json_t *(*make_removal)(const char *field); // as in struct document_editor; may be NULL
 };
 
 // Applies the argument "assignments" (document_edit.h). It starts again if another writer comes in between.

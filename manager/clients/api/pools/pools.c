@@ -254,5 +254,5 @@ static json_t *make_advertisement(const char *field, const json_t *present, cons
 }
 
 const struct document_kind pool_documents = {
-	OBJECT_POOL, locate_pool, pools_show, pools_put, make_document, make_advertisement,
+	OBJECT_POOL, locate_pool, pools_show, pools_put, make_document, make_advertisement, nullptr,
 };

@@ -191,12 +191,40 @@ int settings_assign(struct api_call *call, json_t *args, json_t **ret_result)
 	return 0;
 }
 
+// Resets each setting whose default protects no less than its value.
+static int reset_harmless(struct api_call *call, struct request *r)
+{
+	struct settings_patch reset = { .values = cluster_settings_default() };
+	struct lost_protections lost;
+	json_array_clear(r->warnings);
+	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
+		struct cluster_settings tried = r->change.settings;
+		reset.named = settings_patch_bit(f);
+		settings_patch_apply(&reset, &tried);
+		protections_compare_settings(&call->state, &call->state.settings, &tried, &lost);
+		if (lost.n == 0)
+			r->change.settings = tried;
+		else if (f->name != nullptr)
+			json_array_append_new(
+				r->warnings,
+				json_sprintf("%s.%s is a protection, so it stays; `anantactl settings set %s.%s=default` resets it",
+			                 f->group, f->name, f->group, f->name));
+	}
+	r->change.is_delete = json_array_size(r->warnings) == 0;
+	if (r->change.is_delete)
+		r->change.settings = reset.values;
+	return 0;
+}
+
 int settings_reset(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct request r = { .what = "reset to the defaults",
-		                 .keeps_announcing = true,
-		                 .change = { .is_delete = true, .settings = cluster_settings_default() } };
-	return change_settings(call, args, &r, ret_result);
+	json_auto_t *warnings = json_array();
+	struct request r = {
+		.what = "reset to the defaults", .edit = reset_harmless, .warnings = warnings, .keeps_announcing = true
+	};
+	TRY(change_settings(call, args, &r, ret_result));
+	body_add_warnings(*ret_result, warnings);
+	return 0;
 }
 
 int settings_roll_back(struct api_call *call, json_t *args, json_t **ret_result)

@@ -218,7 +218,7 @@ const struct command settings_commands[] = {
 	  "apply settings from a JSON or YAML document. Omitted settings stay, and the value default resets one",
 	  "settings apply -f settings.json", .operation = "settings.put", .run = apply_settings, .outcome = "applied",
 	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_VERSION_OF_SETTINGS, OPTION_DRY_RUN) },
-	{ "settings", "reset", CHANGES, TOPIC_SITE, "restore the default settings", "settings reset",
+	{ "settings", "reset", CHANGES, TOPIC_SITE, "restore the default settings, except those that would remove a protection", "settings reset",
 	  .operation = "settings.reset", .run = change_settings, .outcome = "reset to the defaults",
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION_OF_SETTINGS, OPTION_DRY_RUN) },
 	{ "settings", "history", READS, TOPIC_SITE, "list the versions of the settings", "settings history",

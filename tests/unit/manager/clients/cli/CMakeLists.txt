@@ -20,6 +20,7 @@ ananta_test(manager-cli-unused VIRTUAL SOURCES test_cli_unused.c DEPENDS test_cl
 ananta_test(manager-cli-round-trips VIRTUAL SOURCES test_cli_round_trips.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-values VIRTUAL SOURCES test_cli_values.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-settings VIRTUAL SOURCES test_cli_settings.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-cli-protections VIRTUAL SOURCES test_cli_protections.c DEPENDS test_cluster test_ctl manager_cli)
 ananta_test(manager-cli-groups VIRTUAL SOURCES test_cli_groups.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-kinds VIRTUAL SOURCES test_cli_kinds.c DEPENDS test_cluster test_ctl manager_cli)
 ananta_test(manager-cli-names VIRTUAL SOURCES test_cli_names.c DEPENDS test_cluster test_ctl)

@@ -93,7 +93,8 @@ END_TEST
 START_TEST(what_is_empty_or_lacks_its_length_is_not_taken_for_something_else)
 {
 	begin();
-	RUN("echo '" WEB("\"allow\": [], ") "' | ctl vip check -", 2, "endpoints[0].allow: is empty");
+	RUN("echo '" WEB("\"allow\": [], ") "' | ctl vip plan -f -", 4, "admits every source");
+	RUN("echo '" WEB("\"allow\": [], ") "' | ctl vip apply -f -", 0, "admits every source");
 	RUN("echo '" WEB("\"deny\": [], ") "' | ctl vip check -", 0, "no fault");
 	RUN("echo '" WEB("\"deny\": [\"192.0.2.66\", \"192.0.3.0\"], ") "' | ctl vip apply -f - && ctl export", 0,
 	    "warning: standard input: endpoints[0].deny[1]: \"192.0.3.0\" looks like a network", "\"192.0.3.0/32\"");

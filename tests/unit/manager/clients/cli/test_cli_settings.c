@@ -75,7 +75,9 @@ START_TEST(settings_open_no_wall_in_silence_and_are_rolled_back)
 	CHECK_RUN("ctl apply -f $DIR/old --dry-run", 4, opens);
 	CHECK_RUN(JSON("{`snat`:{`log_s`:`default`},`walls`:`default`}") "ctl settings apply -f - --dry-run", 4, opens,
 	          "snat.log_s: 5 -> 604800");
-	CHECK_RUN("ctl settings reset --dry-run", 4, opens);
+	CHECK_RUN("ctl settings reset --dry-run", 4, "snat.log_s: 5 -> 604800",
+	          "walls.link_local is a protection, so it stays");
+	ck_assert_ptr_null(strstr(ctl_output, opens));
 	CHECK_RUN("ctl settings rollback --to 1 --dry-run", 4, opens);
 	CHECK_RUN("ctl apply -f $DIR/old && ctl events", 0, opens, "walls.link_local: closed -> default",
 	          "protection-removed");
@@ -97,7 +99,7 @@ START_TEST(vips_and_groups_open_no_wall_in_silence)
 	static const char opens[] = "endpoint web: the allow list is removed";
 	begin();
 	CHECK_RUN(SHOP("") "ctl apply -f - && " SHOP("`allow`:[`192.0.2.0/24`],") "ctl apply -f -", 0, "(version 3)");
-	CHECK_RUN(SHOP("") "ctl vip plan -f -", 4, opens);
+	CHECK_RUN(SHOP("`allow`:[],") "ctl vip plan -f -", 4, opens);
 	CHECK_RUN(SHOP("`allow`:[`192.0.0.0/16`],") "ctl vip apply -f -", 0, "opens to sources in 192.0.0.0/16");
 	CHECK_RUN("ctl vip rollback 203.0.113.10 --to 2", 0, opens);
 	CHECK_RUN(GROUP("db", "{`direction`:`in`}") "ctl apply -f - && " GROUP("db", FROM_WEB) "ctl apply -f -", 0,
@@ -138,7 +140,10 @@ START_TEST(dips_and_placers_lose_no_restriction_in_silence)
 	cluster_must(&cluster, "host host1 10.0.0.21");
 	CHECK_RUN(GROUP("db", "") "ctl apply -f - && " ATTACH "10.1.1.11 --tenant shop --groups db", 0, "attached");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups ''", 0, opens);
-	CHECK_RUN("ctl dip set 10.1.1.11 --groups db && " ATTACH "10.1.1.11 --tenant shop", 0, opens);
+	CHECK_RUN("ctl dip set 10.1.1.11 --groups db && " ATTACH "10.1.1.11 --tenant shop --egress-pps 1000", 0,
+	          "attached");
+	CHECK_RUN(ATTACH "10.1.1.11 --tenant shop && ctl dip show 10.1.1.11 -o json", 0, "\"db\"", "\"egress_pps\": 1000");
+	CHECK_RUN(ATTACH "10.1.1.11 --tenant shop --groups ''", 0, opens);
 	CHECK_RUN("ctl grant set placer/nova --prefixes 10.1.0.0/16 --tenants shop", 0, "set");
 	CHECK_RUN("ctl grant delete placer/nova", 0, "any address", "any tenant");
 	CHECK_RUN("ctl events", 0, opens, "any tenant", "any address");
