@@ -172,14 +172,11 @@ static void read_list(struct json_reader *r, const struct field *f, void *to)
 	    json_is_null(json_object_get(r->object, f->name))) // Go writes an empty list like this
 		json_reader_fail(
 			r, f->name,
-			"is null, which may mean all sources or none; to admit all, omit it or allow \"0.0.0.0/0\" (\"::/0\")");
+			"is null, which may mean all sources or none; write [] to admit all, or deny \"0.0.0.0/0\" (\"::/0\")");
 	if (list == nullptr)
 		return;
 	if (n < f->least)
 		json_reader_fail(r, f->name, "must contain at least one %s, got an empty list", f->unit);
-	if (n == 0 && f->type == FIELD_ALLOW) // it would be stored as no list
-		json_reader_fail(r, f->name,
-		                 "is empty; omit it to admit all sources, or deny \"0.0.0.0/0\" (\"::/0\") to admit none");
 	if (n > f->most)
 		json_reader_fail(r, f->name, "at most %llu %s%s, got %zu", (unsigned long long)f->most, f->unit,
 		                 field_plural(f), n);

@@ -146,6 +146,7 @@ static int add_vip(struct intake *in, json_t *root, const char *path, struct err
 	};
 	add_warnings(set, &vip_record, root, path);
 	in->census.n_vips++;
+	set->vips[set->n_vips - 1].omitted_protections = omitted_protections_find(root, config);
 	const size_t n_listed = json_array_size(json_object_get(json_object_get(root, "snat"), "dips"));
 	const size_t n_expanded = config->n_snat_dips > n_listed ? config->n_snat_dips - n_listed : 0;
 	in->n_prefix_bytes += SHARE_ENTRY_BYTES * (n_expanded + prefixes.n_addrs);

@@ -16,9 +16,11 @@
 #include "common/model/settings.h"
 #include "common/model/vip.h"
 #include "manager/clients/documents/settings_json.h"
+#include "manager/clients/documents/omitted_protections.h"
 
 struct config_vip {
 	struct vip_config *config; // owned. With "in" it has private addresses, until vip_network.h replaces them
+	struct omitted_protections omitted_protections;
 	uint32_t file; // index
 	bool lacks_address; // its document has no "vip": the address is a stand-in, until vip_choice.h replaces it
 	bool asks_pool; // its document has a name in place of "vip": it is unplaced, until named_vips.h finds its address

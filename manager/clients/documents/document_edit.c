@@ -15,6 +15,7 @@
 
 #define PATH_BYTES 512
 #define ITEMS_MAX 4096 // in one assignment
+#define LAST_PREFIX "without its last prefix, the list would admit every source; if that is intended, use allow=-"
 
 struct assignment {
 	const struct document_editor *editor;
@@ -238,6 +239,8 @@ static int assign_list(const struct assignment *a, json_t *object, const json_t 
 		remove_items(a, list, items);
 	else
 		add_items(list, items);
+	if (a->sign == '-' && strcmp(field, "allow") == 0 && json_array_size(present) > 0 && json_array_size(list) == 0)
+		return refuse(a, LAST_PREFIX);
 	if (present != nullptr || json_array_size(list) > 0)
 		json_object_set(object, field, list);
 	return 0;
@@ -248,7 +251,11 @@ static int assign_list(const struct assignment *a, json_t *object, const json_t 
 static int assign_field(const struct assignment *a, json_t *object, const json_t *schema, const char *field)
 {
 	if (means_removal(a, schema)) {
-		json_object_del(object, field);
+		json_t *removal = a->editor->make_removal != nullptr ? a->editor->make_removal(field) : nullptr;
+		if (removal != nullptr)
+			json_object_set_new(object, field, removal);
+		else
+			json_object_del(object, field);
 		return 0;
 	}
 	if (has_type(schema, "array"))
@@ -330,8 +337,10 @@ static int edit_all_items(const struct assignment *a, json_t *list, const json_t
 	return 0;
 }
 
-static int replace_item(const struct assignment *a, json_t *list, size_t i, const json_t *schema)
+static int replace_item(const struct assignment *a, const char *field, json_t *list, size_t i, const json_t *schema)
 {
+	if (means_removal(a, schema) && json_array_size(list) == 1 && strcmp(field, "allow") == 0)
+		return refuse(a, LAST_PREFIX);
 	if (means_removal(a, schema))
 		return json_array_remove(list, i);
 	if (a->sign != '=')
@@ -360,7 +369,7 @@ static int edit_items(const struct assignment *a, json_t *object, const json_t *
 			continue;
 		n_chosen++;
 		if (*rest == '\0')
-			TRY(replace_item(a, list, i, of_item));
+			TRY(replace_item(a, field, list, i, of_item));
 		else
 			TRY(edit_object(a, json_array_get(list, i), of_item, rest));
 	}

@@ -9,6 +9,7 @@
 #include "common/model/qualified_name.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/documents/json_values.h"
+#include "manager/clients/documents/omitted_protections.h"
 
 // { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a copy.
 static json_t *split_prefix(json_t *root)
@@ -209,6 +210,7 @@ static int read_document(json_t *root, const char *path, struct vip_config *vip,
 		                 "%sprivate: is blank, so the VIP would get a public address; write \"auto\", or omit it",
 		                 path);
 	root = is_unplaced ? json_copy(root) : split_prefix(root);
+	omitted_protections_strip_limits(root);
 	if (rewrite_for_network(root, aside, err) != 0) {
 		json_decref(root);
 		return error_prefix(err, "%s", path);
@@ -280,6 +282,7 @@ int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct sn
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const uint16_t number = (uint16_t)~n;
 	json_t *copy = json_copy(root);
+	omitted_protections_strip_limits(copy);
 	json_object_set_new(copy, "vip", json_sprintf("198.19.%u.%u", number / 256u, number % 256u));
 	memset(err, 0, sizeof *err);
 	json_reader_init(&r, copy, path, err);

@@ -217,6 +217,19 @@ static void compare_access(const char *field, struct access_walk *before, struct
 	add_examples(lost, field, "opens to sources in", &e);
 }
 
+bool protections_access_opens(const struct access_rule *before, uint32_t n_before, const struct access_rule *after,
+                              uint32_t n_after)
+{
+	struct access_walk from;
+	struct access_walk to;
+	struct lost_protections lost;
+	lost.n = lost.n_omitted = 0;
+	walk_init(&from, before, n_before);
+	walk_init(&to, after, n_after);
+	compare_access("", &from, &to, &lost);
+	return lost.n > 0;
+}
+
 // The endpoint that has the old one's first port, or else any of its ports.
 static const struct endpoint *find_successor(const struct vip_config *vip, const struct endpoint *old)
 {

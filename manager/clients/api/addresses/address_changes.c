@@ -54,6 +54,22 @@ static int fetch_place(struct api_call *call, struct dip_info *dip)
 	return 0;
 }
 
+// Builds a policy that the request names in part on the stored one, so that the DIP keeps its other groups and limits.
+// The managers do this for a start.
+static int keep_protections(struct api_call *call, const json_t *args, struct attachment *a)
+{
+	const struct dip_info *dip = &a->changes[0].dip;
+	const struct dip_policy *old = store_lookup_policy(&call->state, &dip->dip);
+	struct lost_protections lost;
+	if (a->n == 1 || dip->move.step == MOVE_START)
+		return 0;
+	protections_compare_policies(old, a->changes[1].policy, &lost);
+	if (lost.n == 0)
+		return 0;
+	change_fini(&a->changes[1]);
+	return attachment_read_policy(args, old, &a->changes[1], &call->err) == 0 ? 0 : api_bad_request(call);
+}
+
 // Names the groups that the DIP loses, except those that the caller may not see.
 static void warn_of_lost_groups(struct api_call *call, const struct dip_policy *old, const struct dip_policy *policy,
                                 json_t *result)
@@ -129,6 +145,7 @@ static int submit_attachment(struct api_call *call, const json_t *args, enum mov
 	struct submission s = { .changes = { a.n, a.n, a.changes } };
 	if (may_ask(call))
 		TRY(fetch_place(call, dip));
+	TRY(keep_protections(call, args, &a));
 	TRY(edit_submit(call, args, a.changes[0].key, &s));
 	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == nullptr;
 	*ret_result = make_result(&s, step == MOVE_PREPARE ? "prepared" : "attached", dip->host);

@@ -24,7 +24,8 @@ static json_t *make_path(const struct vip_config *vip)
 }
 
 // Takes the VIP.
-static enum status vip_submit(struct cli *cli, struct vip_config *vip, json_t **ret_result)
+static enum status vip_submit(struct cli *cli, struct vip_config *vip, const struct omitted_protections *protections,
+                              json_t **ret_result)
 {
 	struct api_call call;
 	json_t *args = json_pack("{s:o, s:o, s:b}", "vip", make_path(vip), "document", vip_json_make(vip), "take_over",
@@ -34,6 +35,7 @@ static enum status vip_submit(struct cli *cli, struct vip_config *vip, json_t **
 		json_decref(args);
 		return STATUS_USAGE;
 	}
+	omitted_protections_name_removals(protections, json_object_get(args, "document"));
 	const enum status status = cli_try(cli, "vip.put", args, &call, ret_result);
 	return status != STATUS_DONE || call.err.code == 0 ? status : cli_report(&call.err);
 }
@@ -53,12 +55,14 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 	if (!is_one && !options_has(cli->options, "--if-version"))
 		return apply_set(cli, &set);
 	struct vip_config *vip = is_one ? set.vips[--set.n_vips].config : NULL;
+	const struct omitted_protections protections =
+		is_one ? set.vips[0].omitted_protections : (struct omitted_protections){};
 	config_set_fini(&set);
 	if (vip == NULL) {
 		cli_complain("vip apply: --if-version is the version of one VIP; `anantactl apply` takes that of the site");
 		return STATUS_USAGE;
 	}
-	status = vip_submit(cli, vip, &result);
+	status = vip_submit(cli, vip, &protections, &result);
 	return status != STATUS_DONE ? status : change_report(cli, "vip", result);
 }
 

@@ -174,6 +174,10 @@ static json_t *make_result(struct apply *a, json_t *plan)
 		add_change(a, &a->call->state, &a->diff.changes.items[i], result);
 	if (plan == nullptr)
 		json_object_set_new(result, "warnings", a->warnings != nullptr ? json_incref(a->warnings) : json_array());
+	for (const struct config_vip *v = r->set->vips; v < r->set->vips + r->set->n_vips; v++)
+		if (store_lookup_vip(&a->call->state, &v->config->vip) == nullptr)
+			json_array_append_new(a->pool_warnings,
+			                      omitted_protections_warn_of_new(&v->omitted_protections, v->config));
 	body_add_warnings(plan != nullptr ? plan : result, a->pool_warnings);
 	blocked_endpoints_add_of_set(a->call->client, r->set, &a->diff.changes, plan != nullptr ? plan : result);
 	vip_choice_report(r->set, result);
@@ -264,6 +268,18 @@ static int check_settings(struct apply *a)
 	return unannounced_check_settings(call->client, &call->state.settings, &after, &call->err);
 }
 
+static int check_omissions(const struct apply *a, struct error *err)
+{
+	const struct config_set *set = a->request->set;
+	for (uint32_t i = 0; i < set->n_vips; i++) {
+		const struct config_vip *v = &set->vips[i];
+		const struct vip_config *stored = store_lookup_vip(&a->call->state, &v->config->vip);
+		if (omitted_protections_check(&v->omitted_protections, stored, v->config, err) != 0)
+			return config_set_blame(set, i, err);
+	}
+	return 0;
+}
+
 static int make_checked_diff(struct apply *a)
 {
 	struct api_call *call = a->call;
@@ -272,6 +288,7 @@ static int make_checked_diff(struct apply *a)
 	TRY(fetch_context(a));
 	TRY(config_fetch_pools(call->client, &a->diff.changes, &call->state, &call->err));
 	TRY(check_deletions(a, &call->err));
+	TRY(check_omissions(a, &call->err));
 	if (r->set->has_settings)
 		TRY(check_settings(a));
 	if (r->on_compared == nullptr)

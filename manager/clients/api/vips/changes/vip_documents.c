@@ -6,6 +6,7 @@
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/vips/changes/vip_line.h"
 #include "manager/clients/api/vips/changes/vip_writes.h"
+#include "manager/clients/documents/omitted_protections.h"
 
 static int locate_vip(struct api_call *call, const json_t *args, struct document_place *ret_place)
 {
@@ -45,6 +46,7 @@ static json_t *make_vip(struct api_call *call, const void *vip)
 }
 
 // Turns a text like "443:8443" into an endpoint as `vip create --port` does, with the backends of the first endpoint.
+// It inherits the access lists of the others.
 static json_t *make_endpoint(const char *field, const json_t *endpoints, const char *text, struct error *err)
 {
 	struct typed_ports ports;
@@ -63,9 +65,18 @@ static json_t *make_endpoint(const char *field, const json_t *endpoints, const c
 			                    json_integer(ports.target != 0 ? ports.target : ports.first));
 	}
 	json_object_set_new(endpoint, "dips", dips);
+	omitted_protections_inherit(endpoints, endpoint);
 	return endpoint;
 }
 
+// The edit then reports how the document has changed, so it must look as it is stored.
+static int put_edited_vip(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	TRY(vip_writes_put(call, args, ret_result));
+	omitted_protections_strip(json_object_get(args, "document"));
+	return 0;
+}
+
 const struct document_kind vip_documents = {
-	OBJECT_VIP, locate_vip, show_vip, vip_writes_put, make_vip, make_endpoint,
+	OBJECT_VIP, locate_vip, show_vip, put_edited_vip, make_vip, make_endpoint, omitted_protections_make_removal,
 };

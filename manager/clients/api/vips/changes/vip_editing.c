@@ -15,11 +15,25 @@
 #include "manager/core/edits/vip_edits.h"
 #include "manager/clients/documents/vip_network.h"
 
+// No edit can name a protection. For example, a VM that gets a VIP with endpoints would not get their access lists.
+static int check_protections(const struct vip_config *before, const struct vip_config *after, struct error *err)
+{
+	struct lost_protections lost;
+	protections_compare_vips(before, after, &lost);
+	if (lost.n == 0)
+		return 0;
+	return error_set(err, ERR_INVALID,
+	                 "this would drop a protection (%s); apply a document with vm.allow and vm.deny instead",
+	                 lost.items[0]);
+}
+
 static int predict_edit(struct api_call *call, const struct vip_edit *edit, struct vip_change *c)
 {
 	const struct vip_config *now = store_lookup_vip(&call->state, &edit->vip);
-	if (edit->kind != VIP_EDIT_ROLLBACK)
-		return vip_edits_resolve(edit, now, nullptr, &c->change, &call->err);
+	if (edit->kind != VIP_EDIT_ROLLBACK) {
+		TRY(vip_edits_resolve(edit, now, nullptr, &c->change, &call->err));
+		return check_protections(now, c->change.vip, &call->err);
+	}
 	SCOPED(vip_version_fini) struct vip_version then = {};
 	struct lost_protections lost;
 	TRY(versions_get(call->client, &edit->vip, edit->to_version, &then, &call->err));

@@ -23,6 +23,7 @@
 #include "manager/clients/documents/document_diff.h"
 #include "manager/clients/documents/vip_json.h"
 #include "manager/clients/documents/vip_network.h"
+#include "manager/clients/documents/omitted_protections.h"
 
 SCOPED_PTR_DEFINE(struct vip_config *, vip_config_destroy)
 
@@ -213,6 +214,21 @@ static const struct vip_config *find_namesake(const struct store *state, const s
 		if (vip_name_compare(store_vip(state, i), vip) == 0)
 			return store_vip(state, i);
 	return nullptr;
+}
+
+// The arguments cannot name access lists and limits, so a replaced VIP keeps them.
+static int keep_protections(struct publication *p)
+{
+	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
+	if (old == nullptr)
+		return 0;
+	json_auto_t *before = vip_json_make(old);
+	const json_t *endpoints = json_object_get(p->line.document, "endpoints");
+	for (size_t i = 0; i < json_array_size(endpoints); i++)
+		omitted_protections_inherit(json_object_get(before, "endpoints"), json_array_get(endpoints, i));
+	json_object_set(p->line.document, "limits", json_object_get(before, "limits"));
+	vip_config_destroy(TAKE(p->vip));
+	return vip_json_read(p->line.document, "", &p->vip, &p->call->err) == 0 ? 0 : api_bad_request(p->call);
 }
 
 // Unless a pool is given, a replaced VIP stays in its own pool, even if another pool is the default.
@@ -436,6 +452,7 @@ static int attempt_publication(struct api_call *call, json_t *args, json_t **ret
 	TRY(enter_network(&p));
 	TRY(fetch_objects(call, &p.line));
 	TRY(complete_document(&p));
+	TRY(keep_protections(&p));
 	keep_pool(&p);
 	choose_assignment(&p);
 	TRY(compare_with_stored(&p));

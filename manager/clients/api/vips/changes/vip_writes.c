@@ -14,6 +14,7 @@
 #include "manager/clients/api/plan/versions.h"
 #include "manager/clients/documents/config_fetch.h"
 #include "manager/clients/documents/named_vips.h"
+#include "manager/clients/documents/omitted_protections.h"
 #include "manager/clients/documents/vip_json.h"
 #include "manager/clients/documents/vip_network.h"
 
@@ -35,16 +36,44 @@ static int read_document(struct api_call *call, json_t *document, struct vip_cha
 	return 0;
 }
 
+// Refuses a document that omits a protection of the stored VIP. If the caller has read an older version, the leader
+// refuses the change for that reason instead.
+static int check_omissions(struct api_call *call, const json_t *args, const struct omitted_protections *omitted,
+                           const struct vip_change *c)
+{
+	const struct ip_addr *addr = &c->change.key.addr;
+	if (c->is_new || c->has_expect)
+		return 0;
+	if (store_lookup_vip(&call->state, addr) == nullptr) // the review could not read it
+		TRY(api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, addr, 0)));
+	struct error refusal = {};
+	if (omitted_protections_check(omitted, store_lookup_vip(&call->state, addr), c->change.vip, &refusal) == 0)
+		return 0;
+	if (json_given(args, "if_version") != nullptr) {
+		uint64_t version;
+		TRY(versions_find(call->client, addr, call->state.version, &version, &call->err));
+		if (json_get_number(args, "if_version") < version)
+			return 0;
+	}
+	call->err = refusal;
+	return api_bad_request(call);
+}
+
 static int put_document(struct api_call *call, json_t *args, struct vip_change *c, const char *what,
                         json_t **ret_result)
 {
 	json_t *document = json_object_get(args, "document");
 	c->pool_warnings = json_get_flag(args, "take_over") ? nullptr : json_array();
 	TRY(vip_change_review(call, c));
+	const struct omitted_protections omitted = omitted_protections_find(document, c->change.vip);
+	TRY(check_omissions(call, args, &omitted, c));
 	TRY(vip_change_submit(call, args, c));
 	// A name was looked up before the state was read.
 	const uint64_t read_version = c->is_new && change_is_unplaced(&c->change) ? 0 : call->state.version;
 	TRY(vip_change_finish(call, c, what, ret_result));
+	json_auto_t *warnings =
+		json_pack("[o*]", c->is_new ? omitted_protections_warn_of_new(&omitted, c->change.vip) : nullptr);
+	body_add_warnings(*ret_result, warnings);
 	call->is_created = versions_find_effect(call->client, &c->change.key.addr, &c->submission, read_version,
 	                                        !c->is_new) == PUT_CREATED;
 	body_warn(&vip_record, document, *ret_result);

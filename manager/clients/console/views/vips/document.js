@@ -120,7 +120,7 @@ export const withVm = (vip, vm, stored) =>
     reserved: !vm || stored?.reserved,
   });
 
-/** The new endpoint gets a free port, and the backends of the last one. @param {Vip} vip @returns {Vip} */
+/** The new endpoint gets a free port, and the backends and access lists of the last one. @param {Vip} vip @returns {Vip} */
 export function addEndpoint({ endpoints = [], ...rest }) {
   /** @param {number} port */
   const nameOf = (port) => ({ 80: "http", 443: "https" })[port] ?? `port${port}`;
@@ -130,7 +130,8 @@ export function addEndpoint({ endpoints = [], ...rest }) {
   }
   const dips = (endpoints.at(-1)?.dips ?? []).map(({ dip, backup }) => ({ dip, port, ...(backup && { backup }) }));
   const added = { name: nameOf(port), protocol: "tcp", port, probe: { type: "tcp" }, dips };
-  return { ...rest, endpoints: [...endpoints, added] };
+  const lists = Object.entries(endpoints.at(-1) ?? {}).filter(([name]) => name === "allow" || name === "deny");
+  return { ...rest, endpoints: [...endpoints, { ...added, ...Object.fromEntries(lists) }] };
 }
 
 /** @param {Vip} vip @param {number} index @param {Endpoint | undefined} endpoint undefined removes it */
