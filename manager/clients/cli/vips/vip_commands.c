@@ -25,6 +25,7 @@ static json_t *make_path(const struct vip_config *vip)
 
 // Takes the VIP.
 static enum status vip_submit(struct cli *cli, struct vip_config *vip, const struct omitted_probes *omitted,
+                              const struct omitted_protections *protections,
                               json_t **ret_result)
 {
 	struct api_call call;
@@ -36,6 +37,7 @@ static enum status vip_submit(struct cli *cli, struct vip_config *vip, const str
 		json_decref(args);
 		return STATUS_USAGE;
 	}
+	omitted_protections_name_removals(protections, json_object_get(args, "document"));
 	const enum status status = cli_try(cli, "vip.put", args, &call, ret_result);
 	return status != STATUS_DONE || call.err.code == 0 ? status : cli_report(&call.err);
 }
@@ -56,12 +58,14 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 		return apply_set(cli, &set);
 	const struct omitted_probes omitted = is_one ? set.vips[0].omitted_probes : (struct omitted_probes){};
 	struct vip_config *vip = is_one ? set.vips[--set.n_vips].config : NULL;
+	const struct omitted_protections protections =
+		is_one ? set.vips[0].omitted_protections : (struct omitted_protections){};
 	config_set_fini(&set);
 	if (vip == NULL) {
 		cli_complain("vip apply: --if-version is the version of one VIP; `anantactl apply` takes that of the site");
 		return STATUS_USAGE;
 	}
-	status = vip_submit(cli, vip, &omitted, &result);
+	status = vip_submit(cli, vip, &omitted, &protections, &result);
 	return status != STATUS_DONE ? status : change_report(cli, "vip", result);
 }
 
