@@ -18,6 +18,8 @@ enum feature_gate {
 
 // clang-format off
 #define FEATURES(X) \
+	X(CLOSED_VMS, SCHEMA_CLOSED_VMS, SCHEMA_CLOSED_VMS, RAISES, "closed VMs and `vm.open`", \
+	  "firewall: all programs must support closed VMs and the open ports of floating IPs") \
 	X(GRACEFUL_RESTART, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, "`hosts.graceful_restart`", \
 	  "hosts.graceful_restart: all programs must support it")
 

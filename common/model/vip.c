@@ -492,6 +492,9 @@ static int validate_vm(struct vip_config *vip, struct error *err)
 		return error_prefix(err, "vm.dip: ");
 	if (access_rules_validate(vip->vm.access, vip->vm.n_access, &vip->vip, err) != 0)
 		return error_prefix(err, "vm.");
+	for (uint32_t i = 0; i < vip->vm.n_open; i++)
+		if (traffic_validate(&vip->vm.open[i].traffic, err) != 0)
+			return error_prefix(err, "vm.open[%u].", i);
 	if (vip->refuses_other_ports)
 		return error_set(err, ERR_INVALID,
 		                 "when_no_endpoint: cannot be combined with \"vm\", which gets those packets");

@@ -12,6 +12,7 @@
 #include "common/model/advertisement.h"
 #include "common/model/ip_addr.h"
 #include "common/model/labels/labels.h"
+#include "common/model/traffic.h"
 #include "common/model/vip_policy.h"
 
 struct endpoint_dip {
@@ -148,6 +149,14 @@ struct snat_policy snat_policy_default(void);
 #define VM_PREFIX_BITS_MIN 48
 #define VM_PREFIX_BITS_MAX 127
 
+constexpr uint32_t LIMIT_OPEN_PORTS = 32; // of one floating IP
+
+struct open_port {
+	struct traffic traffic;
+};
+
+extern const struct record open_port_record;
+
 // The VM that has the whole address: it gets every packet that is for no endpoint, and sends from it. All 0: there is none.
 struct vip_vm {
 	struct ip_addr dip;
@@ -157,6 +166,8 @@ struct vip_vm {
 	bool by_dhcp; // with as_is: DHCP gives the VM the VIP instead of its DIP
 	uint32_t n_access;
 	struct access_rule *access; // as of an endpoint, but for each packet
+	uint32_t n_open;
+	struct open_port *open; // the connections that a closed VM admits from anybody (walls/dip_policy.h)
 };
 
 // How the network learns where a VIP is.

@@ -1087,16 +1087,27 @@ ROWS(versions_request) = {
 RECORD_OF(versions_request, "a versions request");
 
 ROWS(vip_edit) = {
-	{ ADDR(vip_edit, vip) },           { NUMBER(vip_edit, kind) },
-	{ FLAG(vip_edit, is_dry_run) },    { FLAG(vip_edit, has_expect) },
-	{ NUMBER(vip_edit, expect) },      { NUMBER(vip_edit, to_version) },
-	{ NUMBER(vip_edit, on_overload) }, { .type = FIELD_ADDR, AS("dip", vip_edit, dip) },
-	{ TEXT(vip_edit, tenant) },        { NUMBER(vip_edit, prefix_bits) },
-	{ FLAG(vip_edit, as_is) },         { FLAG(vip_edit, is_direct) },
-	{ FLAG(vip_edit, by_dhcp) },       { TEXT(vip_edit, endpoint) },
-	{ NUMBER(vip_edit, port) },        { NUMBER(vip_edit, weight) },
-	{ FLAG(vip_edit, reserves) },      { FLAG(vip_edit, stays_at_holder) },
+	{ ADDR(vip_edit, vip) },
+	{ NUMBER(vip_edit, kind) },
+	{ FLAG(vip_edit, is_dry_run) },
+	{ FLAG(vip_edit, has_expect) },
+	{ NUMBER(vip_edit, expect) },
+	{ NUMBER(vip_edit, to_version) },
+	{ NUMBER(vip_edit, on_overload) },
+	{ .type = FIELD_ADDR, AS("dip", vip_edit, dip) },
+	{ TEXT(vip_edit, tenant) },
+	{ NUMBER(vip_edit, prefix_bits) },
+	{ FLAG(vip_edit, as_is) },
+	{ FLAG(vip_edit, is_direct) },
+	{ FLAG(vip_edit, by_dhcp) },
+	{ TEXT(vip_edit, endpoint) },
+	{ NUMBER(vip_edit, port) },
+	{ NUMBER(vip_edit, weight) },
+	{ FLAG(vip_edit, reserves) },
+	{ FLAG(vip_edit, stays_at_holder) },
 	{ NUMBER(vip_edit, role) },
+	{ FLAG(vip_edit, sets_open) },
+	{ LIST(FIELD_ARRAY, vip_edit, open), .most = LIMIT_OPEN_PORTS, .record = &open_port_record },
 };
 RECORD_OF(vip_edit, "an edit of a VIP");
 

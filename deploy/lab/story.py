@@ -403,9 +403,11 @@ class Story:
 
     def address_changes_use(self):
         heading("11. A public address moves between VMs",
-                "A VIP can also belong to one VM with all its ports, as a floating IP. This one goes to a VM, then to another, and "
-                "then becomes a load balancer, while a client pings it 100 times a second.")
-        self.show("mgr1", "anantactl", "vip", "give", WHOLE_VIP, "10.1.1.12", "--tenant", "shop", "--wait")
+                "A VIP can also belong to one VM, as a floating IP. A tenant's VM is closed, so the command names what to open. The address "
+                "goes to a VM, then to another, and then becomes a load balancer, while a client pings it 100 times a second.")
+        for address in ("10.1.1.12", "10.1.2.12"):
+            self.show("mgr1", "anantactl", "dip", "set", address, "--tenant", "shop")
+        self.show("mgr1", "anantactl", "vip", "give", WHOLE_VIP, "10.1.1.12", "--open", "8080,icmp", "--wait")
         eventually(lambda: len(self.next_hops(WHOLE_VIP)) == 2, "the address is announced")
         say(paint("1", f"client1# ping -i 0.01 {WHOLE_VIP} &"))
         ping = self.spawn("client1", "ping", "-qni0.01", "-w60", WHOLE_VIP)

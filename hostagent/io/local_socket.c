@@ -151,7 +151,9 @@ static bool shows_dip(const struct dip_info *info, const struct change *c, const
 	return c->dip.move.step == MOVE_NONE ? is_attached_so(info, c->dip) : has_interface(info, host);
 }
 
-static bool store_shows(const struct store *store, const struct change_list *changes, const char *host)
+// The managers complete a policy from that of its NIC, so it may differ from the request's even at the command's version.
+static bool store_shows(const struct store *store, const struct change_list *changes, const char *host,
+                        uint64_t version)
 {
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
@@ -159,7 +161,7 @@ static bool store_shows(const struct store *store, const struct change_list *cha
 		if (c->key.kind == OBJECT_DIP && !shows_dip(info, c, host))
 			return false;
 		const struct dip_policy *policy = store_lookup_policy(store, &c->key.addr);
-		if (c->key.kind == OBJECT_DIP_POLICY &&
+		if (c->key.kind == OBJECT_DIP_POLICY && store->version < version &&
 		    (c->is_delete ? policy != NULL : policy == NULL || !dip_policy_has_same_rules(policy, c->policy)))
 			return false;
 	}
@@ -172,7 +174,7 @@ static bool is_applied(const struct local_socket *s, const struct request *r)
 	const struct change *first = &r->changes.items[0];
 	if (change_names_network(first) || (!first->is_delete && move_is_start_or_stop(&first->dip.move)))
 		return s->config.store->version >= r->version;
-	return store_shows(s->config.store, &r->changes, s->config.host);
+	return store_shows(s->config.store, &r->changes, s->config.host, r->version);
 }
 
 // Answers what is shown by the store, or has waited for long enough; says whether any is left.

@@ -89,11 +89,13 @@ static json_t *make_dip(const struct dip_info *dip)
 
 static json_t *make_policy(const struct dip_policy *p)
 {
+	const struct field_word *firewall = field_word_of(firewall_words, p->firewall);
 	json_t *groups = json_array();
 	for (uint32_t i = 0; i < p->n_groups; i++)
 		json_array_append_new(groups, make_addr(&p->groups[i]));
-	return json_pack("{s:s, s:o, s:I, s:I}", "tenant", p->tenant, "group_ids", groups, "egress_pps",
-	                 (json_int_t)p->egress_pps, "egress_bps", (json_int_t)p->egress_bps);
+	return json_pack("{s:s, s:o, s:I, s:I, s:s*}", "tenant", p->tenant, "group_ids", groups, "egress_pps",
+	                 (json_int_t)p->egress_pps, "egress_bps", (json_int_t)p->egress_bps, "firewall",
+	                 firewall != nullptr ? firewall->text : nullptr);
 }
 
 static json_t *make_group(const struct security_group *g)

@@ -36,6 +36,8 @@
 	  "Raise it with `anantactl dip set DIP --egress-pps N` or `--egress-bps N`.") \
 	X(SECURITY_GROUP, "security-group", "no rule of the backend's security groups admits the connection", \
 	  "A rule must admit this client at the backend's port, not the VIP's. See `anantactl dip show DIP`.") \
+	X(VM_CLOSED, "vm-closed", "the VM is closed, as a tenant's VM is by default", \
+	  "Open the port with `anantactl vip give VIP DIP --open PORT`, or with a security group.") \
 	X(DROPPED, "dropped", "a mux or agent drops the packets", "`anantactl status` and `anantactl explain` say more.") \
 	X(HOST_NOT_REACHED, "host-not-reached", "a mux forwarded the packets, but the backend's host did not report them", \
 	  "Check the host's agent, and the routes and filters between muxes and hosts. See `anantactl status`.") \

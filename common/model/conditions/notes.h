@@ -30,6 +30,7 @@
 	X(MANAGER_LOST, "manager-lost", nullptr) \
 	X(NOT_SPREADING, "not-spreading", nullptr) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", nullptr) \
+	X(VMS_OPEN, "vms-open", nullptr) \
 	X(MEMBERS_ROUTED, "members-routed", nullptr) \
 	X(LEAF_DRAINED, "leaf-drained", nullptr) \
 	X(CLIENTS_DENIED, "clients-denied", nullptr)

@@ -129,6 +129,7 @@
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
 	X(muxes_unguarded, GAUGE, "Always 0, since agents guard the link-local sources of every mux.") \
 	X(walls_dips_open, GAUGE, "1 while access lists do not apply to packets sent directly to a DIP.") \
+	X(open_vms, GAUGE, "VMs of tenants that have no security groups, and admit everybody.") \
 	X(compatibility, GAUGE, "Always 0, since all sites behave alike.") \
 	X(schema, GAUGE, "Schema of the state, which says what managers may write.") \
 	X(schema_known, GAUGE, "Newest schema that the manager knows.") \

@@ -11,6 +11,10 @@ bool feature_is_used(enum feature f, const struct change *c)
 		return true;
 	if (c->is_delete)
 		return false;
+	if (f == FEATURE_CLOSED_VMS && c->key.kind == OBJECT_DIP_POLICY)
+		return dip_policy_is_closed(c->policy);
+	if (f == FEATURE_CLOSED_VMS)
+		return c->key.kind == OBJECT_VIP && c->vip->vm.n_open > 0;
 	return f == FEATURE_GRACEFUL_RESTART && c->key.kind == OBJECT_SETTINGS &&
 	       c->settings.graceful_restart != RESTART_DEFAULT;
 }

@@ -140,7 +140,7 @@ struct dip_info {
 	uint8_t declared_options; // those that the last start with `clears_omitted` named, as bits
 	uint32_t rank; // DHCP gives a card its DIP of the lowest rank, which is the oldest
 	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
-	uint64_t last_mac; // of a stopped member, as a number, so that the same NIC gets the address again; else 0
+	uint64_t last_mac; // of a stopped VM, as a number, by which its NIC is recognised; 0: not known
 	struct dip_sharing sharing;
 	uint64_t located_version; // since which it has had any locator; 0: it has none
 	uint64_t stage_version; // in which `locator` or its stage changed last

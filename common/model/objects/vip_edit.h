@@ -31,6 +31,9 @@ struct vip_edit {
 	bool as_is;
 	bool is_direct;
 	bool by_dhcp;
+	bool sets_open; // otherwise the open ports stay
+	uint32_t n_open;
+	struct open_port open[LIMIT_OPEN_PORTS];
 	bool reserves; // VIP_EDIT_TAKE: the VIP stays, and becomes a reserved one
 	// Of a backend:
 	char endpoint[NAME_BYTES]; // "": all endpoints

@@ -13,5 +13,7 @@ static inline uint64_t declared_policy_hash(const struct dip_policy *p)
 	uint64_t hash = hash_bytes(p->tenant, strlen(p->tenant), 0);
 	for (uint32_t i = 0; i < p->n_groups; i++)
 		hash = hash_bytes(&p->groups[i], sizeof *p->groups, hash);
+	if (p->firewall != FIREWALL_UNNAMED)
+		hash = hash_bytes(&p->firewall, sizeof p->firewall, hash);
 	return hash_mix64(hash_mix64(hash ^ p->egress_pps) ^ p->egress_bps) | (DECLARED_NOTHING + 1);
 }

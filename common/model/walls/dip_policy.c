@@ -6,6 +6,8 @@
 #include "common/model/field_rows.h"
 #include "common/model/limits.h"
 
+const struct field_word firewall_words[] = { { "closed", FIREWALL_CLOSED }, { "open", FIREWALL_OPEN }, { nullptr, 0 } };
+
 static const struct field policy_fields[] = {
 	{ .type = FIELD_ADDR, AT(dip_policy, dip), .is_required = true },
 	{ .type = FIELD_TEXT, AT(dip_policy, tenant) },
@@ -13,6 +15,8 @@ static const struct field policy_fields[] = {
 	{ "egress-pps", NUMBER(dip_policy, egress_pps), 1, LIMIT_EGRESS_PPS },
 	{ "egress-bps", NUMBER(dip_policy, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS },
 	{ .type = FIELD_ADDR, AT(dip_policy, locator) },
+	{ NUMBER(dip_policy, firewall), .feature = FEATURE_CLOSED_VMS },
+	{ NUMBER(dip_policy, named_parts), .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(dip_policy) },
 };
 const struct record dip_policy_record = { "a DIP's policy", RECORD(policy_fields) };
@@ -42,11 +46,25 @@ int dip_policy_validate(struct dip_policy *p, struct error *err)
 	return fields_check(&dip_policy_record, p, err);
 }
 
-bool dip_policy_has_same_rules(const struct dip_policy *a, const struct dip_policy *b)
+bool dip_policy_has_same_rules(const struct dip_policy *stored, const struct dip_policy *wanted)
 {
-	struct dip_policy relocated = *b;
-	relocated.locator = a->locator;
-	return fields_equal(&dip_policy_record, a, &relocated);
+	if (wanted->firewall == FIREWALL_OPEN && dip_policy_is_closed(stored))
+		return false;
+	if (wanted->firewall == FIREWALL_CLOSED && dip_policy_is_open(stored))
+		return false;
+	struct dip_policy rest = *wanted;
+	rest.locator = stored->locator;
+	rest.firewall = stored->firewall;
+	return fields_equal(&dip_policy_record, stored, &rest);
+}
+
+enum policy_protection dip_policy_protection(const struct dip_policy *p)
+{
+	if (p == nullptr || p->tenant[0] == '\0')
+		return PROTECTION_NO_TENANT;
+	if (p->n_groups > 0)
+		return PROTECTION_GROUPS;
+	return dip_policy_is_closed(p) ? PROTECTION_CLOSED : PROTECTION_OPEN;
 }
 
 bool dip_policy_has_group(const struct dip_policy *p, const struct ip_addr *id)

@@ -1,9 +1,26 @@
-// Whose a DIP is, which security groups it is a member of, and how much it may send. It ends with the address.
+// Whose a DIP is, whom it admits, and how much it may send. It ends with the address.
 //
 // It is an object of its own because all hosts of the tenant need it, while an attachment concerns one host.
 #pragma once
 
 #include "common/model/walls/security_group.h"
+
+// Whom a tenant's VM without security groups admits. The numbers are stored.
+enum firewall : uint8_t {
+	FIREWALL_UNNAMED, // in a request, the managers decide. A stored policy with this value is open
+	FIREWALL_CLOSED, // its tenant, the clients of its endpoints, and those of its floating IPs' open ports
+	FIREWALL_OPEN, // everybody
+};
+
+// The parts of a policy that can be set separately. The numbers are on the wire.
+enum policy_part : uint8_t {
+	POLICY_TENANT = 1,
+	POLICY_GROUPS = 2,
+	POLICY_FIREWALL = 4,
+	POLICY_PPS = 8,
+	POLICY_BPS = 16,
+	POLICY_ALL = 31,
+};
 
 struct dip_policy {
 	struct ip_addr dip;
@@ -12,6 +29,8 @@ struct dip_policy {
 	struct ip_addr *groups; // their ids, ascending
 	uint64_t egress_pps; // 0: as the cluster's settings say
 	uint64_t egress_bps;
+	enum firewall firewall; // the managers store FIREWALL_CLOSED only for a tenant's VM without groups
+	uint8_t named_parts; // of a request: it sets only these parts, for the whole NIC. 0: it replaces the policy
 	struct ip_addr
 		locator; // only agents have it: the leader fills in dip_info_published_locator as it sends the policy
 	struct unknown_fields unknown;
@@ -34,12 +53,30 @@ struct freed_policy {
 
 extern const struct record dip_policy_record;
 extern const struct record freed_policy_record;
+extern const struct field_word firewall_words[];
 
 // Checks all fields, and sorts the groups. Fails with ERR_INVALID or ERR_LIMIT, and a message that begins with the
 // field.
 NODISCARD int dip_policy_validate(struct dip_policy *p, struct error *err);
 
-// Returns true if both have the same tenant, groups and limits, whatever their locators are.
-bool dip_policy_has_same_rules(const struct dip_policy *a, const struct dip_policy *b);
+// Returns true if the stored policy has the tenant, groups and limits that `wanted` has, and any firewall that it names.
+bool dip_policy_has_same_rules(const struct dip_policy *stored, const struct dip_policy *wanted);
+
+// Returns true if the default firewall applies to the DIP. `p` may be null.
+static inline bool dip_policy_is_closed(const struct dip_policy *p)
+{
+	return p != nullptr && p->firewall == FIREWALL_CLOSED;
+}
+
+// Returns true if the DIP has a tenant, and admits everybody. `p` may be null.
+static inline bool dip_policy_is_open(const struct dip_policy *p)
+{
+	return p != nullptr && p->tenant[0] != '\0' && p->n_groups == 0 && p->firewall != FIREWALL_CLOSED;
+}
+
+enum policy_protection { PROTECTION_NO_TENANT, PROTECTION_OPEN, PROTECTION_CLOSED, PROTECTION_GROUPS };
+
+// Ranks a policy by its kind of firewall. `p` may be null.
+enum policy_protection dip_policy_protection(const struct dip_policy *p);
 
 bool dip_policy_has_group(const struct dip_policy *p, const struct ip_addr *id);

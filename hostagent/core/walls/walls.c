@@ -33,6 +33,14 @@ static HOT_PATH bool groups_allow(const struct walls *w, const struct dip_wall *
 	return peer->groups != nullptr && peer->tenant == d->tenant && ruleset_matches_groups(rules, service, peer->groups);
 }
 
+// The walls see a connection to a floating IP as one to the DIP, so a tuple with a VIP is that of an endpoint.
+APART static bool implicit_group_allows(const struct walls *w, const struct dip_wall *d, const struct flow_tuple *t)
+{
+	if (!addr_ref_equal(t->vip, t->dip) || find_block(d, t) != nullptr)
+		return true;
+	return walls_find_peer(w, remote_of(t))->tenant == d->tenant || groups_allow(w, d, RULE_IN, t);
+}
+
 // ---- access lists ----
 
 // Goes through the lists that hold for a flow: those of its port, then those of ranges.
@@ -105,16 +113,19 @@ enum drop_reason walls_evaluate_in(const struct walls *w, const struct flow_tupl
 	const struct dip_wall *d = walls_find_dip(w, t->dip);
 	if (w->n_lists > 0 && find_block(d, t) == nullptr && !lists_allow(w, d, t, n_endpoints))
 		return DROP_ACCESS_DENIED;
+	if (d->is_closed)
+		return implicit_group_allows(w, d, t) ? DROP_NONE : DROP_VM_CLOSED;
 	return groups_allow(w, d, RULE_IN, t) ? DROP_NONE : DROP_GROUP_IN;
 }
 
 bool walls_need_only_list(const struct walls *w, const struct flow_tuple *t, const struct access_list **ret_list)
 {
-	const struct ruleset *rules = walls_find_dip(w, t->dip)->rules[RULE_IN];
+	const struct dip_wall *d = walls_find_dip(w, t->dip);
+	const struct ruleset *rules = d->rules[RULE_IN];
 	struct list_search search = search_port(t, t->vip_port);
 	const struct wall_list *l = w->n_lists > 0 ? next_list(w, t, &search) : nullptr;
 	*ret_list = l != nullptr ? l->access : nullptr;
-	return rules == nullptr ||
+	return rules == nullptr || d->is_closed ||
 	       ruleset_matches_all(rules, ruleset_find_service(rules, t->protocol, be16_to(t->dip_port)),
 	                           addr_ref_is_ip6(t->dip));
 }
@@ -153,8 +164,9 @@ enum drop_reason walls_evaluate_out(const struct walls *w, const struct flow_tup
 enum drop_reason walls_check_routed(const struct walls *w, const struct flow_tuple *t, enum flow_direction first)
 {
 	const bool is_in = first == FLOW_INBOUND;
-	const struct ruleset *rules = walls_find_dip(w, t->dip)->rules[is_in ? RULE_IN : RULE_OUT];
-	if (rules == nullptr)
+	const struct dip_wall *d = walls_find_dip(w, t->dip);
+	const struct ruleset *rules = d->rules[is_in ? RULE_IN : RULE_OUT];
+	if (rules == nullptr || d->is_closed) // the routes of a network are its tenant's own
 		return DROP_NONE;
 	const uint64_t *service = ruleset_find_service(rules, t->protocol, be16_to(is_in ? t->dip_port : t->remote_port));
 	if (ruleset_matches_address(rules, service, remote_of(t)))
@@ -167,7 +179,7 @@ bool walls_need_flow(const struct walls *w, const struct flow_tuple *t)
 	struct list_search search = search_port(t, t->vip_port);
 	const struct dip_wall *d = walls_find_dip(w, t->dip);
 	if (find_block(d, t) != nullptr)
-		return d->rules[RULE_IN] != nullptr;
+		return d->rules[RULE_IN] != nullptr && !d->is_closed;
 	if (d->to_vm != nullptr && walls_is_open(w, t)) // only the flow lets the answers into the network
 		return true;
 	return d->rules[RULE_IN] != nullptr || (d->has_vm_lists && !vm_lists_allow(w, d, t)) ||

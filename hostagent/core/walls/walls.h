@@ -6,6 +6,10 @@
 //                        itself, those of all endpoints on that port,
 //                        or else of all its whole VIPs
 //                        the DIP's security groups                       -> DROP_GROUP_IN
+//                        or, if it is closed, the implicit group         -> DROP_VM_CLOSED
+//
+// The implicit group has no rules for the way out. It admits the DIP's tenant and private network, the clients of its
+// endpoints, and the connections that its floating IPs open.
 //
 // A member of a private network finds the infrastructure closed, whatever the settings say. Only groups stand between
 // the members of one network, and the prefixes in their rules are private ones. path/packet/networks.h has the rest.
@@ -38,9 +42,10 @@ struct dip_wall {
 	bool has_lists; // it serves an endpoint that has some, or has_vm_lists
 	bool has_vm_lists; // it has whole VIPs, each with lists that hold at the DIP
 	bool has_open_vip; // it has a whole VIP without lists
+	bool is_closed; // rules[RULE_IN] has the open ports of its floating IPs, and rules[RULE_OUT] is NULL
 	uint64_t tenant; // a seeded hash of the name; 0: none
 	const struct prefix_swap *to_vm; // of its network, which the snapshot owns and sets; NULL: it is no member
-	struct ruleset *rules[RULE_DIRECTIONS]; // NULL: it has no groups
+	struct ruleset *rules[RULE_DIRECTIONS]; // NULL: every connection may begin
 	uint32_t n_tallies;
 	struct group_tally **tallies;
 	uint64_t packet_price; // of its way out (allowance.h); 0: no limit

@@ -4,7 +4,9 @@
 
 #include "common/base/allowance.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
+#include "common/model/objects/covered.h"
 #include "hostagent/core/walls/wall_peers.h"
 
 struct numbered_group {
@@ -28,6 +30,8 @@ struct build {
 	struct numbered_group *groups; // by id
 	uint32_t n_compiled;
 	struct compiled *compiled;
+	uint32_t n_floating;
+	const struct vip_vm **floating; // of the floating IPs of this host's DIPs
 };
 
 static bool is_local(const struct build *b, const struct ip_addr *dip)
@@ -180,6 +184,41 @@ static int add_groups(struct build *b, struct dip_wall *d, const struct dip_poli
 	return add_rules(b, d, policy);
 }
 
+// Lists the open ports of the DIP's floating IPs, unless `rules` is null. Returns their number.
+static uint32_t list_open_ports(const struct build *b, const struct ip_addr *dip, struct rule *rules)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < b->n_floating; i++) {
+		const struct vip_vm *vm = b->floating[i];
+		for (uint32_t k = 0; ip_addr_equal(&vm->dip, dip) && k < vm->n_open; k++, n++)
+			if (rules != nullptr)
+				rules[n] = (struct rule){ vm->open[k].traffic, RULE_NO_GROUP };
+	}
+	return n;
+}
+
+static bool has_floating_ip(const struct build *b, const struct ip_addr *dip)
+{
+	for (uint32_t i = 0; i < b->n_floating; i++)
+		if (ip_addr_equal(&b->floating[i]->dip, dip))
+			return true;
+	return false;
+}
+
+// The border of a private network already refuses all that the implicit group would, except at a floating IP.
+static int add_implicit_group(const struct build *b, struct dip_wall *d, const struct ip_addr *dip)
+{
+	if (network_prefixes_contain(&b->store->settings, dip) && !has_floating_ip(b, dip))
+		return 0;
+	SCOPED_MEMORY struct rule *rules = memory_array(list_open_ports(b, dip, nullptr), sizeof *rules);
+	if (rules == nullptr)
+		return ERR_NO_MEMORY;
+	struct ruleset *known = b->previous != nullptr ? walls_find_dip(b->previous, d->dip)->rules[RULE_IN] : nullptr;
+	d->is_closed = true;
+	d->rules[RULE_IN] = ruleset_create(rules, list_open_ports(b, dip, rules), known);
+	return d->rules[RULE_IN] != nullptr ? 0 : ERR_NO_MEMORY;
+}
+
 static int add_dip(struct build *b, const struct ip_addr *dip)
 {
 	static const struct dip_policy none;
@@ -196,12 +235,19 @@ static int add_dip(struct build *b, const struct ip_addr *dip)
 	d->packet_price = pps != 0 ? allowance_price(pps) : 0;
 	d->bits_price = bps != 0 ? allowance_bits_price(bps) : 0;
 	b->walls->has_limits = b->walls->has_limits || pps != 0 || bps != 0;
-	return policy->n_groups > 0 ? add_groups(b, d, policy) : 0;
+	if (policy->n_groups > 0)
+		return add_groups(b, d, policy);
+	return dip_policy_is_closed(policy) ? add_implicit_group(b, d, dip) : 0;
 }
 
 static int add_dips(struct build *b, const struct walls_source *source)
 {
 	int code = 0;
+	for (uint32_t i = 0; i < b->store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(b->store, i);
+		if (vip_config_has_vm(vip) && is_local(b, &vip->vm.dip))
+			b->floating[b->n_floating++] = &vip->vm;
+	}
 	for (uint32_t i = 0; code == 0 && i < source->n_dips; i++)
 		if (is_local(b, &source->dips[i]))
 			code = add_dip(b, &source->dips[i]);
@@ -352,8 +398,9 @@ static int fill(struct build *b, const struct walls_source *source, uint32_t n_l
 	w->tallies = memory_array(b->store->groups.n, sizeof *w->tallies);
 	b->groups = memory_array(b->store->groups.n, sizeof *b->groups);
 	b->compiled = memory_array(source->n_dips, sizeof *b->compiled);
+	b->floating = memory_array(b->store->vips.n, sizeof *b->floating);
 	if (w->dips == nullptr || w->lists == nullptr || w->tallies == nullptr || b->groups == nullptr ||
-	    b->compiled == nullptr)
+	    b->compiled == nullptr || b->floating == nullptr)
 		return ERR_NO_MEMORY;
 	if (number_groups(b) != 0)
 		return ERR_LIMIT;
@@ -394,6 +441,7 @@ int walls_build(const struct walls_source *source, struct walls **walls)
 		code = fill(&b, source, n_lists);
 	memory_free(b.groups);
 	memory_free(b.compiled);
+	memory_free(b.floating);
 	if (code == 0)
 		*walls = b.walls;
 	else

@@ -28,9 +28,12 @@ bool explain_is_for_receiver(const struct sight *sight, const struct explain_que
 {
 	const struct network *network = block_index_lookup(&sight->state->index.blocks, &query->src);
 	const struct dip_info *receiver = store_lookup_dip(&sight->state->store, &query->dst);
-	if (network == nullptr || receiver == nullptr || strcmp(receiver->host, query->name) != 0)
+	if (receiver == nullptr || strcmp(receiver->host, query->name) != 0)
 		return false;
-	return network_find_block(network, &query->dst) >= 0 && owns_dip(sight, &query->src);
+	if (block_index_lookup(&sight->state->index.blocks, &query->dst) == nullptr)
+		return dip_policy_is_closed(store_lookup_policy(&sight->state->store, &query->dst)) &&
+		       owns_dip(sight, &query->dst);
+	return network != nullptr && network_find_block(network, &query->dst) >= 0 && owns_dip(sight, &query->src);
 }
 
 int explain_visibility_admit(const struct sight *sight, const struct explain_trail *trail, struct explain_query *query,
@@ -57,7 +60,7 @@ int explain_visibility_admit(const struct sight *sight, const struct explain_tra
 // Has a VM on the sender's host decided?
 static bool is_of_receiver(const struct explain_answer *a)
 {
-	static const char *const reasons[] = { "group_in", "access_denied", "vm_not_ready" };
+	static const char *const reasons[] = { "group_in", "vm_closed", "access_denied", "vm_not_ready" };
 	const bool has_left_sender = a->interface[0] != '\0';
 	for (size_t i = 0; has_left_sender && i < countof(reasons); i++)
 		if (strcmp(a->reason, reasons[i]) == 0)

@@ -25,5 +25,5 @@ void explain_visibility_filter(const struct sight *sight, const struct explain_q
                                struct explain_answer *answer, struct explain_trail *trail);
 
 // Returns true if the query asks a member's host about a packet from one of the reader's own members of the same
-// network.
+// network, or the host of one of the reader's closed VMs about a packet to that VM.
 bool explain_is_for_receiver(const struct sight *sight, const struct explain_query *query);

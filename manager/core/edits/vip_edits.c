@@ -21,6 +21,10 @@ static void give_to_vm(const struct vip_edit *edit, struct vip_config *vip)
 	vip->vm.as_is = edit->as_is;
 	vip->vm.is_direct = edit->is_direct;
 	vip->vm.by_dhcp = edit->by_dhcp;
+	if (edit->sets_open) {
+		vip->vm.n_open = edit->n_open;
+		vip->vm.open = (struct open_port *)edit->open;
+	}
 }
 
 static void take_from_vm(const struct vip_edit *edit, struct vip_config *vip)

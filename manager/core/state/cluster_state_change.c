@@ -9,8 +9,9 @@
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/machines/machine_rules.h"
 #include "manager/core/networks/member_rules.h"
-#include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/cluster_state_nics.h"
 #include "manager/core/state/move_rules.h"
+#include "manager/core/state/nic_rules.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/state/run_rules.h"
 #include "manager/core/trust/rights.h"
@@ -25,23 +26,15 @@ int cluster_state_check_rights(const struct cluster_state *s, const struct chang
 	return network == nullptr ? 0 : rights_check_member(&s->store, &p->author, c, network, err);
 }
 
-// Returns the length of the NIC's name in an interface's name. For example, "vm1.100" is a VLAN on the NIC "vm1".
-static size_t card_length(const char *interface)
-{
-	const char *dot = interface[0] != '/' ? strrchr(interface, '.') : nullptr;
-	const bool is_vlan = dot != nullptr && dot[1 + strspn(dot + 1, "0123456789")] == '\0';
-	return is_vlan ? (size_t)(dot - interface) : strlen(interface);
-}
-
 // A stopped VM has no interface, but at its start it would share one with its other DIPs.
 static bool shares_card(const struct cluster_state *s, const struct dip_info *other, const struct dip_info *dip)
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const char *interface = dip_info_interface_on(other, dip->host);
-	const size_t n = card_length(interface);
+	const size_t n = nic_name_length(interface);
 	if (other->is_stopped)
 		return member_rules_is_same_vm(&facts, other, dip);
-	return n > 0 && n == card_length(dip->interface) && memcmp(interface, dip->interface, n) == 0;
+	return n > 0 && n == nic_name_length(dip->interface) && memcmp(interface, dip->interface, n) == 0;
 }
 
 // A placer may use an interface only if it could detach all DIPs that are there.
@@ -83,6 +76,24 @@ static int stop_stale(struct cluster_state *s, const struct dip_info *asked, str
 
 static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
 
+// Sets the policy of an address, and with it that of the NIC's other addresses.
+static int take_policy(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	if (!nic_rules_apply(&s->store))
+		return take_other(s, c, p, err);
+	const uint8_t named_parts = c->is_delete ? 0 : c->policy->named_parts;
+	SCOPED(change_fini) struct change before = {};
+	SCOPED(change_fini) struct change patched = {};
+	if (store_get_change(&s->store, &c->key, &before) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (named_parts != 0 && nic_rules_copy_parts(&s->store, c->policy, named_parts, &c->key.addr, &patched) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (!c->is_delete) // the rights compare it with the stored policy
+		nic_rules_settle_firewall(&s->store, c->policy);
+	TRY(take_other(s, named_parts != 0 ? &patched : c, p, err));
+	return cluster_state_spread_policy(s, &before, named_parts, p, err);
+}
+
 // Clears options in a DIP's policy. `policy` is the change that follows the VM's start in the same command. If it is
 // NULL, this function changes the present policy itself.
 static int clear_options(struct cluster_state *s, const struct ip_addr *dip, uint8_t options, struct change *policy,
@@ -97,7 +108,7 @@ static int clear_options(struct cluster_state *s, const struct ip_addr *dip, uin
 	if (store_get_change(&s->store, &key, &present) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	run_rules_clear_policy(options, &present);
-	return take_other(s, &present, p, err);
+	return take_policy(s, &present, p, err);
 }
 
 static int take_attachment(struct cluster_state *s, struct change *c, struct change *policy, struct progress *p,
@@ -110,14 +121,20 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
 		return err->code;
 	if (!ip_addr_is_unspecified(&last.dip))
 		old = &last;
-	const uint8_t omitted = is_start ? run_rules_note_options(&s->store, old, &c->dip, policy) : 0;
+	bool is_inherited;
+	TRY(cluster_state_inherit_policy(s, &c->dip, &is_inherited, p, err));
+	uint8_t omitted = is_start ? run_rules_note_options(&s->store, old, &c->dip, policy) : 0;
 	TRY(cluster_state_check_rights(s, c, p, err));
 	if (is_start) {
 		if (run_rules_declare(&s->store, old, &c->dip, policy) != 0)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		TRY(stop_stale(s, &c->dip, p, err));
 	}
+	if (is_inherited && policy != nullptr && run_rules_keep_unnamed(&s->store, policy) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	TRY(run_rules_resolve_put(s, &c->dip, err));
+	if (omitted != 0)
+		omitted &= (uint8_t)~run_rules_options_of_nic(s, &c->dip);
 	TRY(cluster_state_put(s, c, p, err));
 	TRY(cluster_state_put_member_policy(s, &c->key.addr, p, err));
 	return omitted == 0 ? 0 : clear_options(s, &c->key.addr, omitted, policy, p, err);
@@ -287,6 +304,8 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return err->code;
 	if (cluster_state_is_sharing(s, c))
 		return cluster_state_take_sharing(s, c, p, err);
+	if (c->key.kind == OBJECT_DIP_POLICY)
+		return take_policy(s, c, p, err);
 	if (replays_before(&s->store, SCHEMA_OWNERS) || c->key.kind != OBJECT_DIP || c->is_delete)
 		return take_other(s, c, p, err);
 	if (p->author.role == IDENTITY_PLACER && check_placer(s, c, p, err) != 0)

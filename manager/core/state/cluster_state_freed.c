@@ -5,6 +5,7 @@
 #include "common/base/hash.h"
 #include "common/base/scope.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/nic_rules.h"
 #include "manager/core/state/run_rules.h"
 #include "manager/core/trust/rights.h"
 
@@ -57,7 +58,7 @@ int cluster_state_keep_policy(struct cluster_state *s, const struct ip_addr *add
 {
 	const struct dip_info *dip = store_lookup_address(&s->store, addr);
 	const struct dip_policy *policy = store_lookup_policy(&s->store, addr);
-	if (policy == nullptr || run_rules_is_declared(dip, policy)) // the definition itself brings it back
+	if (policy == nullptr || run_rules_is_declared(&s->store, dip, policy)) // the definition itself brings it back
 		return 0;
 	struct freed_policy freed = { .id = key_of_vm(s, dip).addr,
 		                          .until_ms = p->now_ms + KEPT_MS,
@@ -74,6 +75,7 @@ int cluster_state_keep_policy(struct cluster_state *s, const struct ip_addr *add
 static int put_policy(struct cluster_state *s, struct dip_policy *policy, struct progress *p, struct error *err)
 {
 	uint32_t n = 0;
+	nic_rules_name_firewall(&s->store, policy);
 	for (uint32_t i = 0; i < policy->n_groups; i++)
 		if (store_lookup_group(&s->store, &policy->groups[i]) != nullptr)
 			policy->groups[n++] = policy->groups[i];

@@ -4,6 +4,7 @@
 #include "common/base/scope.h"
 #include "common/model/value_text.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/nic_rules.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/state/run_rules.h"
 #include "manager/core/state/sharing_rules.h"
@@ -35,6 +36,7 @@ static int put_policy(struct cluster_state *s, const struct dip_info *dip, const
 {
 	const struct dip_policy *of_holder = policy_or_none(&s->store, &dip->sharing.holder);
 	struct dip_policy policy = *policy_or_none(&s->store, model);
+	nic_rules_name_firewall(&s->store, &policy);
 	policy.dip = dip->dip;
 	policy.egress_pps = of_holder->egress_pps;
 	policy.egress_bps = of_holder->egress_bps;
@@ -102,9 +104,23 @@ static int follow_address(struct cluster_state *s, struct dip_info dip, struct p
 	return put_policy(s, &dip, &dip.dip, p, err);
 }
 
+static enum policy_protection protection_of(const struct store *store, const struct ip_addr *dip)
+{
+	return dip_policy_protection(store_lookup_policy(store, dip));
+}
+
+// Returns true if the change that `undo` takes back has closed a VM, or given it its first security group.
+static bool gains_protection(const struct store *store, const struct change *undo)
+{
+	if (!nic_rules_apply(store) || undo->key.kind != OBJECT_DIP_POLICY || undo->is_delete)
+		return false;
+	return protection_of(store, &undo->key.addr) > dip_policy_protection(undo->policy);
+}
+
 // Updates the addresses that a DIP shares. The walk needs a copy of them, because an address leaves the index when the
-// sharer leaves its list.
-static int follow_sharer(struct cluster_state *s, const struct ip_addr *sharer, struct progress *p, struct error *err)
+// sharer leaves its list. If the sharer has gained protection, no address of it stays less protected.
+static int follow_sharer(struct cluster_state *s, const struct ip_addr *sharer, bool has_gained, struct progress *p,
+                         struct error *err)
 {
 	struct ip_addr addrs[LIMIT_SHARED_PER_DIP];
 	uint32_t n = 0;
@@ -112,8 +128,11 @@ static int follow_sharer(struct cluster_state *s, const struct ip_addr *sharer, 
 	for (const struct dip_info *dip;
 	     n < LIMIT_SHARED_PER_DIP && (dip = sharing_next_address(&s->store, &s->index, sharer, &at)) != nullptr;)
 		addrs[n++] = dip->dip;
-	for (uint32_t i = 0; i < n; i++)
+	for (uint32_t i = 0; i < n; i++) {
 		TRY(follow_address(s, *store_lookup_address(&s->store, &addrs[i]), p, err));
+		if (has_gained && protection_of(&s->store, &addrs[i]) < protection_of(&s->store, sharer))
+			TRY(put_policy(s, store_lookup_address(&s->store, &addrs[i]), sharer, p, err));
+	}
 	return 0;
 }
 
@@ -125,7 +144,7 @@ int cluster_state_follow_sharers(struct cluster_state *s, uint32_t first_undo, s
 			continue;
 		const struct dip_info *dip = store_lookup_address(&s->store, &key.addr);
 		if (dip == nullptr || !dip_info_is_shared(dip))
-			TRY(follow_sharer(s, &key.addr, p, err));
+			TRY(follow_sharer(s, &key.addr, gains_protection(&s->store, &p->undo.items[i]), p, err));
 		else if (key.kind == OBJECT_DIP_POLICY && !has_limits_of_holder(&s->store, dip))
 			return error_set(err, ERR_CONFLICT, "dip: a shared address has the egress limits of the VM that holds it");
 		else

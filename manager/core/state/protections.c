@@ -296,7 +296,12 @@ void protections_compare_policies(const struct dip_policy *before, const struct 
 	if (before == nullptr)
 		return;
 	after = after != nullptr ? after : &none;
-	if (before->n_groups > 0 && after->n_groups == 0)
+	if (dip_policy_is_closed(before) && after->n_groups == 0 && !dip_policy_is_closed(after))
+		add(lost, "firewall: the VM is no longer closed, and admits all connections");
+	if (before->n_groups > 0 && dip_policy_is_closed(after))
+		add(lost,
+		    "groups: the DIP loses its last security group, so it admits its whole tenant, and may connect anywhere");
+	else if (before->n_groups > 0 && after->n_groups == 0)
 		add(lost, "groups: the DIP loses its last security group, and is open to all connections in both directions");
 	compare_limits("egress_pps", before->egress_pps, after->egress_pps, lost);
 	compare_limits("egress_bps", before->egress_bps, after->egress_bps, lost);

@@ -11,6 +11,7 @@
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/state/move_rules.h"
+#include "manager/core/state/nic_rules.h"
 #include "manager/core/state/rules.h"
 
 // The bits of dip_info.declared_options, which is stored.
@@ -21,6 +22,7 @@ enum {
 	DECLARED_VIA = 8,
 	DECLARED_DNS = 16,
 	DECLARED_GATEWAY = 32,
+	DECLARED_OPEN = 64,
 };
 
 static bool is_same(const char *a, const char *b)
@@ -158,7 +160,8 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 		dip->move.is_incoming = true;
 	if (move_rules_leave(s, asked.host, dip))
 		return true;
-	if (network_prefixes_contain(&s->store.settings, &dip->dip))
+	const bool is_vlan = nic_name_length(dip->interface) != strlen(dip->interface);
+	if (network_prefixes_contain(&s->store.settings, &dip->dip) || (nic_rules_apply(&s->store) && !is_vlan))
 		dip->last_mac = leftovers_last_mac(dip);
 	dip_info_stop(dip);
 	dip->declared = dip->declared != 0 ? dip->declared : DECLARED_NOTHING;
@@ -205,9 +208,29 @@ static int keep_unnamed(const struct dip_policy *old, struct dip_policy *p)
 	return p->groups != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
-bool run_rules_is_declared(const struct dip_info *dip, const struct dip_policy *policy)
+int run_rules_keep_unnamed(const struct store *store, struct change *policy)
 {
-	return dip->declared == declared_policy_hash(policy);
+	const struct object_key key = policy->key;
+	if (policy->is_delete)
+		return store_get_change(store, &key, policy);
+	return keep_unnamed(store_lookup_policy(store, &key.addr), policy->policy);
+}
+
+// Managers of the previous release keep the field `firewall` without knowing it, so their hashes lack it.
+static uint64_t hash_named(const struct store *store, struct dip_policy policy)
+{
+	if (!nic_rules_apply(store))
+		policy.firewall = FIREWALL_UNNAMED;
+	return declared_policy_hash(&policy);
+}
+
+bool run_rules_is_declared(const struct store *store, const struct dip_info *dip, const struct dip_policy *policy)
+{
+	struct dip_policy named = *policy;
+	nic_rules_name_firewall(store, &named);
+	if (dip_policy_is_closed(&named))
+		named.firewall = FIREWALL_UNNAMED;
+	return dip->declared == hash_named(store, named);
 }
 
 int run_rules_declare(const struct store *store, const struct dip_info *old, struct dip_info *start,
@@ -215,7 +238,7 @@ int run_rules_declare(const struct store *store, const struct dip_info *old, str
 {
 	const struct dip_policy *present = store_lookup_policy(store, &start->dip);
 	const bool names_any = policy != nullptr && !policy->is_delete;
-	start->declared = names_any ? declared_policy_hash(policy->policy) : DECLARED_NOTHING;
+	start->declared = names_any ? hash_named(store, *policy->policy) : DECLARED_NOTHING;
 	if (policy == nullptr || old == nullptr)
 		return 0;
 	if (names_any && start->declared != old->declared)
@@ -225,7 +248,7 @@ int run_rules_declare(const struct store *store, const struct dip_info *old, str
 	return store_get_change(store, &key, policy);
 }
 
-static uint8_t list_options(const struct dip_info *start, const struct change *policy)
+static uint8_t list_options(const struct store *store, const struct dip_info *start, const struct change *policy)
 {
 	uint8_t options = 0;
 	options |= dip_info_has_via(start) ? DECLARED_VIA : 0;
@@ -236,6 +259,7 @@ static uint8_t list_options(const struct dip_info *start, const struct change *p
 	options |= policy->policy->n_groups > 0 ? DECLARED_GROUPS : 0;
 	options |= policy->policy->egress_pps != 0 ? DECLARED_PPS : 0;
 	options |= policy->policy->egress_bps != 0 ? DECLARED_BPS : 0;
+	options |= nic_rules_apply(store) && policy->policy->firewall == FIREWALL_OPEN ? DECLARED_OPEN : 0;
 	return options;
 }
 
@@ -244,8 +268,18 @@ uint8_t run_rules_note_options(const struct store *store, const struct dip_info 
 {
 	const uint8_t before = old != nullptr ? old->declared_options : 0;
 	const bool clears = start->move.clears_omitted && !replays_before(store, SCHEMA_STAYS);
-	start->declared_options = clears ? list_options(start, policy) : before;
+	start->declared_options = clears ? list_options(store, start, policy) : before;
 	return (uint8_t)(before & ~start->declared_options);
+}
+
+uint8_t run_rules_options_of_nic(const struct cluster_state *s, const struct dip_info *dip)
+{
+	uint8_t options = 0;
+	uint32_t cursor = 0;
+	for (const struct dip_info *other;
+	     nic_rules_apply(&s->store) && (other = nic_rules_next_address(s, dip, &cursor)) != nullptr;)
+		options |= other->declared_options;
+	return options;
 }
 
 void run_rules_clear_policy(uint8_t options, struct change *policy)
@@ -259,6 +293,8 @@ void run_rules_clear_policy(uint8_t options, struct change *policy)
 		p->egress_pps = 0;
 	if ((options & DECLARED_BPS) != 0)
 		p->egress_bps = 0;
+	if ((options & DECLARED_OPEN) != 0 && p->tenant[0] != '\0')
+		p->firewall = FIREWALL_CLOSED;
 	if (!fields_equal(&dip_policy_record, p, &(struct dip_policy){ .dip = p->dip }))
 		return;
 	const struct object_key key = policy->key;

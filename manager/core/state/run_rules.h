@@ -38,14 +38,21 @@ bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *
 NODISCARD int run_rules_declare(const struct store *store, const struct dip_info *old, struct dip_info *start,
                                 struct change *policy);
 
-// Returns true if this is the policy that the DIP's last start named.
-bool run_rules_is_declared(const struct dip_info *dip, const struct dip_policy *policy);
+// Fills the parts that a policy does not name from the stored one, which must exist. Returns ERR_NO_MEMORY if out of
+// memory.
+NODISCARD int run_rules_keep_unnamed(const struct store *store, struct change *policy);
+
+// Returns true if the policy that the DIP's last start named would give a new VM this stored policy.
+bool run_rules_is_declared(const struct store *store, const struct dip_info *dip, const struct dip_policy *policy);
 
 // Records in the START which options it names, if it has `clears_omitted`. Call it before run_rules_declare. Returns
 // the options that the last such start named and this one omits, for run_rules_clear_policy. The tenant is never among
 // them.
 uint8_t run_rules_note_options(const struct store *store, const struct dip_info *old, struct dip_info *start,
                                const struct change *policy);
+
+// Returns the options that the starts of the NIC's other addresses name. The NIC keeps those.
+uint8_t run_rules_options_of_nic(const struct cluster_state *s, const struct dip_info *dip);
 
 // Removes these options from the change of a policy. The change becomes a deletion if nothing is left.
 void run_rules_clear_policy(uint8_t options, struct change *policy);

@@ -71,6 +71,8 @@ static void add_policy(uint64_t *hash, const struct dip_policy *p)
 	add_addrs(hash, p->groups, p->n_groups);
 	hash_add_number(hash, p->egress_pps);
 	hash_add_number(hash, p->egress_bps);
+	if (dip_policy_is_closed(p)) // other tags stay those of the previous release
+		hash_add_number(hash, p->firewall);
 }
 
 struct identity object_tag_identity(const struct object_key *node)

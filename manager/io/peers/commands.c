@@ -13,6 +13,7 @@
 #include "manager/audit/object_json.h"
 #include "manager/core/lineage/log_stamps.h"
 #include "manager/core/state/manager_addresses.h"
+#include "manager/core/state/nic_rules.h"
 #include "manager/core/state/precheck.h"
 #include "manager/core/state/rules.h"
 #include "manager/io/peers/audit_service.h"
@@ -303,7 +304,8 @@ static int check_schema(const struct server *s, const struct change_list *change
 		                 s->config.schema_known, schema);
 	const uint32_t of_state = schema > state->store.schema ? cluster_state_node_schema_after_raise(state, schema)
 	                                                       : cluster_state_node_schema(state, state->store.schema);
-	const uint32_t of_changes = feature_node_schema(changes);
+	const uint32_t of_changes = nic_rules_may_close(&state->store, changes) ? features[FEATURE_CLOSED_VMS].node_schema
+	                                                                        : feature_node_schema(changes);
 	const uint32_t needed = of_changes > of_state ? of_changes : of_state;
 	if (roster_schema(s->roster, needed) == needed)
 		return 0;

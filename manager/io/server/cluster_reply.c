@@ -97,6 +97,7 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	               !store_wall_is_closed(&state->store, state->store.settings.infrastructure));
 	snat_stats_put(c->counters, &c->n_counters, "walls_dips_open",
 	               !store_wall_is_closed(&state->store, state->store.settings.dip_access));
+	snat_stats_put(c->counters, &c->n_counters, "open_vms", state->n_open_vms);
 	snat_stats_put(c->counters, &c->n_counters, "compatibility", 0);
 	snat_stats_put(c->counters, &c->n_counters, "muxes_unguarded", 0);
 	put_refusals(s, c);

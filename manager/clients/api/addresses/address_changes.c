@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/scope.h"
+#include "common/model/objects/machine.h"
 #include "common/model/qualified_name.h"
 #include "common/model/value_text.h"
 #include "common/tls/credentials.h"
@@ -11,6 +12,7 @@
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/api/plan/plan.h"
 #include "manager/clients/rpc/network_cache.h"
+#include "manager/core/state/nic_rules.h"
 #include "manager/core/state/run_rules.h"
 
 #define VIPS_NAMED 5 // in a warning
@@ -85,6 +87,8 @@ static void warn_of_lost(struct api_call *call, struct attachment *a, json_t *re
 	const struct dip_info *last_run = store_lookup_address(state, &dip->dip);
 	if (a->n == 1 || old == nullptr || (is_merged && run_rules_declare(state, last_run, dip, &a->changes[1]) != 0))
 		return;
+	if (!a->changes[1].is_delete)
+		nic_rules_settle_firewall(state, a->changes[1].policy);
 	protections_compare_policies(old, a->changes[1].policy, &lost);
 	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));
 	warn_of_lost_groups(call, old, a->changes[1].policy, result);
@@ -127,8 +131,10 @@ static int submit_attachment(struct api_call *call, const json_t *args, enum mov
 	if (attachment_read(args, step, &a, &call->err) != 0)
 		return api_bad_request(call);
 	struct submission s = { .changes = { a.n, a.n, a.changes } };
-	if (may_ask(call))
+	if (may_ask(call)) {
 		TRY(fetch_place(call, dip));
+		TRY(schema_step_from(call->state.schema, call->managers, &s.changes, &s.schema, &call->err));
+	}
 	TRY(edit_submit(call, args, a.changes[0].key, &s));
 	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == nullptr;
 	*ret_result = make_result(&s, step == MOVE_PREPARE ? "prepared" : "attached", dip->host);
@@ -295,11 +301,11 @@ int addresses_unshare(struct api_call *call, json_t *args, json_t **ret_result)
 
 // ---- policies ----
 
-// A VM with groups in one family is still open in the other.
+// Until the site is finalized, a VM with groups in one family is still open in the other.
 static json_t *warn_of_other_dips(const struct store *state, const struct dip_info *dip)
 {
 	json_t *warnings = json_array();
-	for (uint32_t i = 0; i < state->dips.n; i++) {
+	for (uint32_t i = 0; !nic_rules_apply(state) && i < state->dips.n; i++) {
 		const struct dip_info *other = store_dip(state, i);
 		if (other == dip || strcmp(other->host, dip->host) != 0 || strcmp(other->interface, dip->interface) != 0)
 			continue;
@@ -338,11 +344,14 @@ static int submit_policy(struct api_call *call, const json_t *args, const struct
 	struct submission s = { .changes = { 1, 1, put } };
 	const struct object_key key = object_key_of(OBJECT_DIP, dip);
 	const bool has_groups = put->policy != nullptr && put->policy->n_groups > 0;
+	TRY(schema_step_from(call->state.schema, call->managers, &s.changes, &s.schema, &call->err));
 	const int code = edit_submit(call, args, key, &s);
 	if (code == ERR_NOT_FOUND && has_groups)
 		name_missing_group(call, json_object_get(args, "groups"), put->policy);
 	if (code != 0)
 		return code;
+	if (!put->is_delete)
+		nic_rules_settle_firewall(&call->state, put->policy);
 	protections_compare_policies(store_lookup_policy(&call->state, &dip->dip), put->policy, &lost);
 	*ret_result = make_result(&s, "set", nullptr);
 	json_object_set_new(*ret_result, "warnings",
@@ -362,12 +371,18 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 	SCOPED(change_fini) struct change put = {};
 	if (attachment_read_policy(args, store_lookup_policy(&call->state, &dip->dip), &put, &call->err) != 0)
 		return api_bad_request(call);
+	if (dip_policy_is_closed(put.policy) && dip_info_is_machine(dip))
+		return error_set(&call->err, ERR_CONFLICT,
+		                 "firewall: %s is a server's own address, so give it security groups instead",
+		                 IP_ADDR_TEXT(&dip->dip));
+	if (!put.is_delete && nic_rules_apply(&call->state))
+		put.policy->named_parts = attachment_policy_parts(args);
 	return submit_policy(call, args, dip, &put, ret_result);
 }
 
 int addresses_set(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	if (!attachment_has_policy(args))
-		return api_refuse(call, "the request needs tenant, groups, egress_pps or egress_bps");
+	if (attachment_policy_parts(args) == 0)
+		return api_refuse(call, "the request needs tenant, groups, firewall, egress_pps or egress_bps");
 	return edit_run(call, args, try_set, ret_result);
 }

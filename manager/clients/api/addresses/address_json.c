@@ -8,6 +8,7 @@
 #include "manager/clients/api/facts/dip_health.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/core/state/addr_list.h"
+#include "manager/core/state/nic_rules.h"
 
 int address_view_index(struct address_view *view, struct error *err)
 {
@@ -143,6 +144,8 @@ static void put_policy(json_t *row, const struct store *state, const struct ip_a
 	}
 	json_object_set_new(row, "tenant", p != nullptr && p->tenant[0] != '\0' ? json_string(p->tenant) : json_null());
 	json_object_set_new(row, "groups", names);
+	if (dip_policy_is_closed(p) || nic_rules_is_open(state, dip))
+		json_object_set_new(row, "firewall", json_string(dip_policy_is_closed(p) ? "closed" : "open"));
 }
 
 static void put_sharing(json_t *row, const struct dip_sharing *sharing)

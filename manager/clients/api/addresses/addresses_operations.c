@@ -24,6 +24,7 @@ static const struct shape shapes[] = {
 	  "server?: boolean (It is the host's own address), dns?: [address], gateway?: string, move?: AddressMove, "
 	  "between?: [address] (Of a shared address: the addresses of the VMs that may claim it), "
 	  "claimed_by?: address|null (The one of them that has it. Null: none has, and it waits at `vm`), "
+	  "firewall?: 'closed'|'open' (Of a tenant's VM without security groups), "
 	  "tenant: string|null, groups: [string] (Those that the caller may see), traffic?: AddressTraffic|null (Null: its "
 	  "host does not answer)}",
 	  "The address of a VM: a DIP." },
@@ -87,6 +88,9 @@ static const struct shape shapes[] = {
 		ARG("take_interface", ARG_FLAG, IN_BODY, "Stop other VMs that are still attached to this interface.")
 #define ARGS_PROTECTIONS                                                                        \
 	ARG("groups", ARG_JSON, IN_BODY, "The names of its security groups.", .shape = "[string]"), \
+		ARG("firewall", ARG_WORD, IN_BODY,                                                      \
+	        "Whether a tenant's VM without security groups admits others. A new VM is closed.", \
+	        .shape = "'closed'|'open'"),                                                        \
 		ARG("egress_pps", ARG_NUMBER, IN_BODY, "The packets a second that it may send."),       \
 		ARG("egress_bps", ARG_NUMBER, IN_BODY, "The bits a second that it may send.")
 #define MEMBER_PATH "/v1/networks/{tenant}/{network}/members/{vm}"
@@ -115,7 +119,8 @@ static const struct operation operations[] = {
 	  "The ETag covers its attachment, move, tenant, security groups and limits, not its status.", ARGUMENTS(ARG_DIP),
 	  "AddressDetails", .has_etag = true, .is_shared = true, .run = addresses_show },
 	{ "address.set", "PATCH", "/v1/addresses/{dip}", "Change a DIP's tenant, security groups or limits",
-	  "Omitted fields keep their values. An empty string, an empty list or 0 clears a field.",
+	  "The change applies to all addresses of the VM's NIC. Omitted fields keep their values. An empty string, an "
+	  "empty list or 0 clears a field.",
 	  ARGUMENTS(ARG_DIP, ARGS_POLICY, ARGS_EDIT), "AddressChange", .run = addresses_set },
 	{ "address.delete", "DELETE", "/v1/addresses/{dip}", "Delete a VM's address with its tenant and security groups",
 	  .arguments = ARGUMENTS(ARG_DIP,

@@ -12,11 +12,32 @@
 
 // ---- policies ----
 
-bool attachment_has_policy(const json_t *args)
+uint8_t attachment_policy_parts(const json_t *args)
 {
-	const bool sets_tenant = json_given(args, "tenant") != nullptr && json_given(args, "network") == nullptr;
-	return sets_tenant || json_given(args, "groups") != nullptr || json_given(args, "egress_pps") != nullptr ||
-	       json_given(args, "egress_bps") != nullptr;
+	uint8_t parts = 0;
+	parts |= json_given(args, "tenant") != nullptr && json_given(args, "network") == nullptr ? POLICY_TENANT : 0;
+	parts |= json_given(args, "groups") != nullptr ? POLICY_GROUPS : 0;
+	parts |= json_given(args, "firewall") != nullptr ? POLICY_FIREWALL : 0;
+	parts |= json_given(args, "egress_pps") != nullptr ? POLICY_PPS : 0;
+	parts |= json_given(args, "egress_bps") != nullptr ? POLICY_BPS : 0;
+	return parts;
+}
+
+static int read_firewall(const json_t *args, struct dip_policy *p, struct error *err)
+{
+	p->firewall = FIREWALL_UNNAMED;
+	if (json_given(args, "firewall") == nullptr)
+		return 0;
+	const struct field_word *word = field_word_parse(firewall_words, json_get_text(args, "firewall"));
+	if (word == nullptr)
+		return error_set(err, ERR_INVALID, "firewall: must be %s", FIELD_WORDS_TEXT(firewall_words));
+	if (p->tenant[0] == '\0')
+		return error_set(err, ERR_INVALID,
+		                 "tenant: is needed to open or close a VM, since one without a tenant is open");
+	if (p->n_groups > 0)
+		return error_set(err, ERR_INVALID, "firewall: applies only to a VM without security groups");
+	p->firewall = (enum firewall)word->value;
+	return 0;
 }
 
 static int read_groups(const json_t *names, struct dip_policy *p, struct error *err)
@@ -56,6 +77,7 @@ static int read_policy(const json_t *args, struct dip_policy *p, struct error *e
 		TRY(edit_check_words(args, "groups", err));
 		TRY(read_groups(groups, p, err));
 	}
+	TRY(read_firewall(args, p, err));
 	const int code = dip_policy_validate(p, err);
 	if (code != 0 && strcmp(err->field, "egress-pps") == 0) // the model names the option
 		error_rename_field(err, "egress_pps");
@@ -185,7 +207,7 @@ int attachment_read(const json_t *args, enum move_step step, struct attachment *
 	TRY(edit_read_name(args, "vm", dip->vm, err));
 	if (step != MOVE_STOP)
 		TRY(read_port(args, dip, err));
-	return attachment_has_policy(args) ? read_policy_of(&dip->dip, args, nullptr, &a->changes[a->n++], err) : 0;
+	return attachment_policy_parts(args) != 0 ? read_policy_of(&dip->dip, args, nullptr, &a->changes[a->n++], err) : 0;
 }
 
 void attachment_fini(struct attachment *a)

@@ -29,8 +29,9 @@ void attachment_warn_of_name(const struct attachment *a, const char *network, js
 // Reads the argument "interface", which is a name or an absolute path. Returns ERR_INVALID if it is neither.
 NODISCARD int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES], struct error *err);
 
-// Returns true if the arguments set security groups, egress limits, or the tenant of a DIP outside private networks.
-bool attachment_has_policy(const json_t *args);
+// Returns the parts of a policy that the arguments set, as bits of enum policy_part. The tenant of a private network is
+// not among them.
+uint8_t attachment_policy_parts(const json_t *args);
 
 // Builds the change that sets a DIP's policy from the arguments. Omitted fields keep their values from `old`, which may
 // be NULL. The caller calls change_fini even after a failure.

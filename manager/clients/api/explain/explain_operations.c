@@ -13,7 +13,7 @@ static int show_explanation(struct api_call *call, json_t *args, json_t **ret_re
 	TRY(explain_packet_read(call, args, t));
 	const struct ip_addr *vip = t->vip != nullptr ? &t->vip->vip : &t->query.dst;
 	TRY(vip_arrivals_ask(call->client, vip, &call->nodes, &call->err));
-	if (!t->is_outbound)
+	if (!t->is_outbound && !t->is_to_closed_vm)
 		TRY(traffic_fetch_findings(call->client, vip, &call->failing, &call->err));
 	t->muxes = &call->nodes;
 	t->failing = call->failing;

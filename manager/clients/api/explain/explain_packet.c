@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/scope.h"
+#include "common/model/objects/covered.h"
 #include "common/model/objects/machine.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
@@ -128,6 +129,7 @@ static int get_ends(struct api_call *call, struct explain_trace *t)
 	const struct explain_query *q = &t->query;
 	TRY(api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &q->src, 0)));
 	keep_in_network(call, t);
+	TRY(api_query_more(call, query_addr(OBJECT_DIP, QUERY_KEY, &q->dst, WITH_POLICY)));
 	TRY(api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &q->dst, WITH_HISTORY)));
 	return api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &q->dst, 0));
 }
@@ -145,7 +147,11 @@ static int find_direction(struct api_call *call, struct explain_trace *t, const 
 	if (!t->is_outbound)
 		t->network = nullptr;
 	t->vip = store_match_vip(t->state, &t->query.dst);
-	if (t->vip == nullptr && !t->is_outbound)
+	const bool is_from_stopped_vm = sender == nullptr && store_lookup_address(t->state, &t->query.src) != nullptr;
+	t->is_to_closed_vm = !is_from_stopped_vm && store_lookup_dip(t->state, &t->query.dst) != nullptr &&
+	                     dip_policy_is_closed(store_lookup_policy(t->state, &t->query.dst)) &&
+	                     !network_prefixes_contain(&t->state->settings, &t->query.dst);
+	if (t->vip == nullptr && !t->is_outbound && !t->is_to_closed_vm)
 		return error_set(&call->err, ERR_NOT_FOUND,
 		                 "destination: %s is not a VIP, and no agent handles the packets that %s sends, so there is "
 		                 "nothing to trace",

@@ -636,7 +636,9 @@ static void say_way_from_vm(json_t *steps, const struct explain_trace *t)
 	}
 	if (t->n_hops == 0 || !say_first_host(steps, t, t->hops))
 		return;
-	if (t->network == nullptr || first->verdict != EXPLAIN_SENT) {
+	if (t->is_to_closed_vm && t->n_hops > 1) {
+		say_receiver(steps, t, &t->query.dst);
+	} else if (t->network == nullptr || first->verdict != EXPLAIN_SENT) {
 		say_onward(steps, t, first);
 		if (t->has_mux)
 			say_reply(steps, t);
@@ -656,13 +658,30 @@ static void say_error(json_t *steps, const struct explain_trace *t)
 	conclude_step(steps, t->is_unattached ? "dropped" : "unknown", "%s", t->err.text);
 }
 
+// Tells how to open a closed VM that has refused the packet.
+static void say_way_to_open(json_t *steps, const struct explain_trace *t)
+{
+	const struct explain_answer *end = explain_trace_end(t);
+	if (end == nullptr || strcmp(end->reason, drop_reason_name(DROP_VM_CLOSED)) != 0)
+		return;
+	if (t->vip != nullptr && vip_config_has_vm(t->vip))
+		say_line(steps, "open", "name the port with `anantactl vip give %s %s --open`, or give the VM a security group",
+		         IP_ADDR_TEXT(&t->vip->vip), IP_ADDR_TEXT(&t->vip->vm.dip));
+	else
+		say_line(steps, "open", "give the VM a security group, or run `anantactl dip set %s --firewall open`",
+		         IP_ADDR_TEXT(&t->query.dst));
+}
+
 json_t *explain_steps_make(const struct explain_trace *t)
 {
 	json_t *steps = json_array();
 	if (t->is_outbound)
 		say_way_from_vm(steps, t);
-	else
+	else if (!t->is_to_closed_vm)
 		say_way_to_vip(steps, t, 0);
+	else if (t->n_hops > 0)
+		say_receiver(steps, t, &t->query.dst);
+	say_way_to_open(steps, t);
 	if (t->err.code != 0)
 		say_error(steps, t);
 	return steps;

@@ -170,6 +170,13 @@ static void follow_route(struct client *c, struct explain_trace *t)
 		follow_tunnel(c, t, &t->hops[0].answer);
 }
 
+static void ask_closed_vm(struct client *c, struct explain_trace *t)
+{
+	struct explain_query query = t->query;
+	query.src = ip_addr_is_unspecified(&query.source) ? query.src : query.source;
+	(void)ask_host(c, t, store_lookup_dip(t->state, &query.dst)->host, &query);
+}
+
 static void run_outbound(struct client *c, struct explain_trace *t)
 {
 	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
@@ -181,6 +188,8 @@ static void run_outbound(struct client *c, struct explain_trace *t)
 		follow_route(c, t);
 	else if (t->network != nullptr && t->hops[0].answer.verdict == EXPLAIN_SENT)
 		follow_in_network(c, t);
+	else if (t->is_to_closed_vm && t->hops[0].answer.verdict == EXPLAIN_SENT)
+		ask_closed_vm(c, t);
 	else if (fetch_object(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
 		ask_about_answer(c, t);
 }
@@ -193,6 +202,8 @@ static void trace_once(struct client *c, struct explain_trace *t, bool is_first)
 	t->has_mux = false;
 	if (t->is_outbound)
 		run_outbound(c, t);
+	else if (t->is_to_closed_vm)
+		ask_closed_vm(c, t);
 	else
 		run_inbound(c, t);
 }

@@ -24,6 +24,7 @@ struct explain_trace {
 	struct explain_query query; // of the packet
 	bool is_outbound; // a VM sends it
 	const struct network *network; // the one that holds both ends, or NULL; borrowed from the client's cache
+	bool is_to_closed_vm; // outside private networks, so the trace goes on to that VM's host
 	bool is_example; // its source port is one of many
 	struct store *state; // the trace adds the objects that it meets
 	const struct vip_config *vip; // of a packet from outside

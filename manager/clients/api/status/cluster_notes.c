@@ -57,6 +57,12 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 	for (size_t i = 0; i < countof(walls); i++)
 		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
 			add_note(notes, walls[i].note);
+	const uint64_t n_open = cluster_reply_counter(best, "open_vms", 0);
+	if (n_open > 0 && cluster_reply_counter(best, "schema", 0) >= SCHEMA_CLOSED_VMS)
+		add_named_note(notes, CLUSTER_NOTE_VMS_OPEN,
+		               json_sprintf("%llu %s open to every other tenant: `anantactl vm list` shows which, and "
+		                            "`anantactl tenant close NAME` closes those of a tenant",
+		                            (unsigned long long)n_open, n_open == 1 ? "VM is" : "VMs are"));
 	const uint64_t n_routed = cluster_reply_counter(best, "routed_members", 0);
 	if (n_routed > 0)
 		add_named_note(notes, CLUSTER_NOTE_MEMBERS_ROUTED,

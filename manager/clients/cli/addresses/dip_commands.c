@@ -53,7 +53,8 @@ static enum status show_dip(struct cli *cli, const char *operand)
 		return status;
 	if (strcmp(json_get_text(result, "state"), "stopped") != 0)
 		json_object_del(result, "state");
-	node_keep_fields(result, "dip vm host state between claimed_by tenant groups egress_pps egress_bps refused");
+	node_keep_fields(result,
+	                 "dip vm host state between claimed_by tenant groups firewall egress_pps egress_bps refused");
 	if (cli->options->is_json)
 		cli_print_json(TAKE(result));
 	else
@@ -71,12 +72,13 @@ const struct command dip_commands[] = {
 	  OPTIONS(FLAG("--all", "include stopped VMs in JSON, too")) },
 	{ "dip", "show", READS, TOPIC_SERVERS, "show a DIP's tenant, security groups, limits and recently refused packets",
 	  "dip show 10.1.1.11", .operation = "address.show", .run = show_dip, OPERANDS(OPERAND_DIP) },
-	{ "dip", "set", CHANGES, TOPIC_SERVERS, "change a DIP's tenant, security groups or egress limits",
+	{ "dip", "set", CHANGES, TOPIC_SERVERS, "change the tenant, security groups or egress limits of a DIP's NIC",
 	  "dip set 10.1.1.11 --tenant shop --groups web,ssh", .operation = "address.set", OPERANDS(OPERAND_DIP),
 	  OPTIONS(OPTION_WAIT,
 	          OPTION("--tenant", "NAME", VALUE_TEXT, "the DIP's tenant", .presence = ONE_OF, .on_empty = EMPTY_CLEARS),
 	          OPTION("--groups", "NAME,...", VALUE_OWN_GROUP, "the DIP's security groups, or \"\" for none",
 	                 .presence = ONE_OF, .is_list = true, .on_empty = EMPTY_CLEARS),
+	          OPTION_FIREWALL(ONE_OF),
 	          OPTION("--egress-pps", "N", VALUE_NUMBER,
 	                 "packets a second that the DIP may send. 0: the site's limit", .presence = ONE_OF),
 	          OPTION("--egress-bps", "N", VALUE_NUMBER,

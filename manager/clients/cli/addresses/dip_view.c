@@ -91,8 +91,25 @@ static void print_line(const char *name, const json_t *value)
 		puts(json_is_string(value) ? format_item(name, value) : json_array_size(value) > 0 ? "" : "-");
 }
 
+// Adds the meaning of a VM's default firewall, and the way to change it.
+static void explain_firewall(json_t *details)
+{
+	const char *dip = member_name_of_field(details, "dip");
+	if (strcmp(json_get_text(details, "firewall"), "closed") == 0)
+		json_object_set_new(
+			details, "firewall",
+			json_sprintf("closed, as by default: it admits only its tenant and the ports that its VIPs publish. "
+		                 "Open it with a security group, or with `anantactl dip set %s --firewall open`",
+		                 dip));
+	else if (json_given(details, "firewall") != nullptr)
+		json_object_set_new(
+			details, "firewall",
+			json_sprintf("open: it admits everybody. `anantactl dip set %s --firewall closed` closes it", dip));
+}
+
 void dip_view_print(json_t *details)
 {
+	explain_firewall(details);
 	json_t *refusals = json_object_get(details, "refused");
 	if (dip_view_is_server(details))
 		json_object_del(details, "vm");

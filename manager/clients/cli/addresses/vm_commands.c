@@ -103,7 +103,7 @@ static enum status put_options(const struct cli *cli, enum move_step step, json_
 		return STATUS_USAGE;
 	const bool sets_tenant = options_has(o, "--tenant") && !options_has(o, "--network");
 	const bool sets_more =
-		options_has_any(o, "--groups", "--egress-pps", "--egress-bps", "--via", "--dns", "--gateway");
+		options_has_any(o, "--groups", "--firewall", "--egress-pps", "--egress-bps", "--via", "--dns", "--gateway");
 	if (step == MOVE_PREPARE && (sets_tenant || sets_more)) {
 		cli_complain("--incoming: a VM keeps its tenant, security groups, limits, via and DHCP options when it moves; "
 		             "leave them out");
@@ -346,6 +346,8 @@ static void add_address_to_vm(json_t *address, void *user)
 		                              "addresses", "state", "attached"));
 	json_t *vm = json_object_get(user, key);
 	json_array_append_new(json_object_get(vm, "addresses"), json_string(member_name_of_field(address, "dip")));
+	if (strcmp(json_get_text(address, "firewall"), "open") == 0)
+		json_object_set(vm, "firewall", json_object_get(address, "firewall"));
 	if (strcmp(json_get_text(vm, "state"), "attached") == 0)
 		json_object_set(vm, "state", json_object_get(address, "state"));
 }
@@ -361,7 +363,7 @@ static enum status list_vms(struct cli *cli, const char *operand)
 	json_t *vms = json_array();
 	for (void *at = json_object_iter(by_key); at != nullptr; at = json_object_iter_next(by_key, at))
 		json_array_append(vms, json_object_iter_value(at));
-	cli_print_rows(cli, "VM TENANT HOST ADDRESSES STATE", vms);
+	cli_print_rows(cli, "VM TENANT HOST ADDRESSES STATE ?FIREWALL", vms);
 	return STATUS_DONE;
 }
 
@@ -377,7 +379,7 @@ const struct command vm_commands[] = {
 	  OPERANDS(OPERAND("VM", VALUE_NEW_VM), OPERAND_VM_HOST),
 	  OPTIONS(OPTION_DIP, OPTION_INTERFACE, OPTION_MAC, OPTION_AGENT_SOCKET, OPTION_WAIT,
 	          OPTION_DIP_TENANT, OPTION_VIA, OPTION_VHOST_USER, OPTION_GROUPS, OPTION_EGRESS_PPS, OPTION_EGRESS_BPS,
-	          OPTION_MEMBER_ADDRESS, OPTION_DHCP_DNS, OPTION_DHCP_GATEWAY,
+	          OPTION_FIREWALL(OPTIONAL), OPTION_MEMBER_ADDRESS, OPTION_DHCP_DNS, OPTION_DHCP_GATEWAY,
 	          FLAG("--take-interface", "mark other VMs at this interface as stopped"),
 	          FLAG("--may-defer", "the VM ran on this host before, and may start without a leader"),
 	          FLAG("--clear-omitted",

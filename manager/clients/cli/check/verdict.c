@@ -41,6 +41,7 @@ static enum check_cause_type cause_of_drop(const char *name)
 		{ DROP_OVER_VIP_SYN, CAUSE_LIMIT },        { DROP_ACCESS_DENIED, CAUSE_ACCESS_LIST },
 		{ DROP_GROUP_IN, CAUSE_SECURITY_GROUP },   { DROP_ENDPOINT_REFUSING, CAUSE_ENDPOINT_DOWN },
 		{ DROP_OVER_DIP_PPS, CAUSE_EGRESS_LIMIT }, { DROP_OVER_DIP_BPS, CAUSE_EGRESS_LIMIT },
+		{ DROP_VM_CLOSED, CAUSE_VM_CLOSED },
 	};
 	for (size_t i = 0; i < countof(rows); i++)
 		if (strcmp(name, drop_reason_name(rows[i].reason)) == 0)

@@ -124,7 +124,7 @@ const struct command host_commands[] = {
 	  OPTIONS(OPTION("--name", "VM", VALUE_NEW_VM, "the VM's name", .presence = REQUIRED, .argument = "vm"),
 	          OPTION_DIP, OPTION_INTERFACE, OPTION_MAC, OPTION_AGENT_SOCKET, OPTION_WAIT,
 	          OPTION_DIP_TENANT, OPTION_VIA, OPTION_VHOST_USER, OPTION_GROUPS, OPTION_EGRESS_PPS, OPTION_EGRESS_BPS,
-	          OPTION_MEMBER_ADDRESS, OPTION_DHCP_DNS, OPTION_DHCP_GATEWAY,
+	          OPTION_FIREWALL(OPTIONAL), OPTION_MEMBER_ADDRESS, OPTION_DHCP_DNS, OPTION_DHCP_GATEWAY,
 	          FLAG("--incoming", "prepare a live migration. The DIP moves with the VM's first frame on this host"),
 	          FLAG("--take-interface", "with --incoming, mark other VMs at this interface as stopped"),
 	          OPTION_NETWORK, OPTION_DRY_RUN) },

@@ -35,6 +35,10 @@
 #define OPTION_FILE_IF_ANY \
 	OPTION("--file", "FILE", VALUE_TEXT, "the input file, or \"-\" for standard input", .letter = 'f', \
 	       .is_many = true)
+#define OPTION_FIREWALL(presence_) \
+	OPTION("--firewall", "closed|open", VALUE_TEXT, \
+	       "whether a tenant's VM without security groups admits others. A new VM is closed", \
+	       .presence = (presence_), .words = "closed|open")
 #define OPTION_FORCE_ROTATION \
 	FLAG("--force", "replace the issuer even if that locks out machines that cannot be renewed now")
 #define OPTION_GROUPS \

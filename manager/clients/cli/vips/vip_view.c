@@ -104,6 +104,27 @@ static void print_away(const json_t *marks)
 	}
 }
 
+static void print_open_ports(const json_t *ports)
+{
+	for (size_t i = 0; i < json_array_size(ports); i++) {
+		const json_t *port = json_array_get(ports, i);
+		const char *separator = i == 0 ? "open     " : ", ";
+		if (json_is_integer(json_object_get(port, "protocol")))
+			printf("%sprotocol %u", separator, get_unsigned(port, "protocol"));
+		else
+			printf("%s%s", separator,
+			       json_given(port, "protocol") != nullptr ? json_get_text(port, "protocol") : "any");
+		if (json_is_integer(json_object_get(port, "ports")))
+			printf(" %u", get_unsigned(port, "ports"));
+		else if (json_given(port, "ports") != nullptr)
+			printf(" %s", json_get_text(port, "ports"));
+		if (json_given(port, "prefix") != nullptr)
+			printf(" from %s", json_get_text(port, "prefix"));
+	}
+	if (json_array_size(ports) > 0)
+		putchar('\n');
+}
+
 static void print_vm(const json_t *document, const json_t *vm)
 {
 	const json_t *config = json_object_get(document, "vm");
@@ -117,6 +138,7 @@ static void print_vm(const json_t *document, const json_t *vm)
 	       json_get_flag(config, "direct") ? ", announced by its host" : "");
 	if (get_unsigned(config, "prefix_length") != 0)
 		printf("prefix   %s/%u\n", json_get_text(document, "vip"), get_unsigned(config, "prefix_length"));
+	print_open_ports(json_object_get(config, "open"));
 	if (n_access > 0)
 		printf("access   %zu prefixes in \"allow\" and \"deny\"\n", n_access);
 	if (json_given(vm, "trouble") != nullptr)

@@ -57,7 +57,8 @@ export function groupList() {
     heading("Security groups", { text: GROUP.text, actions: newButton(GROUP) }),
     h("div.card", {}, loaded(page, ({ items, next }) => (items.length || next
       ? [groupTable(items), pager(counted(items.length, "security group"), next)]
-      : empty("shield", "No security groups yet", "A VM without a security group accepts all connections.")))),
+      : empty("shield", "No security groups yet",
+        "Without a group, a tenant's VM admits only that tenant and the ports that its VIPs publish.")))),
   ];
 }
 

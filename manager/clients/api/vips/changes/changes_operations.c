@@ -105,7 +105,12 @@ static const struct operation operations[] = {
 	            ARG("tenant", ARG_TEXT, IN_BODY, "The tenant, which a new VIP needs."),
 	            ARG("as_is", ARG_FLAG, IN_BODY, "The VM has the VIP on its interface, so nothing is translated."),
 	            ARG("dhcp", ARG_FLAG, IN_BODY, "Like as_is, and DHCP gives the VM the VIP instead of its DIP."),
-	            ARG("direct", ARG_FLAG, IN_BODY, "The VM's host announces the VIP, and no mux does."), ARGS_CHANGE),
+	            ARG("direct", ARG_FLAG, IN_BODY, "The VM's host announces the VIP, and no mux does."),
+	            ARG("open", ARG_JSON, IN_BODY,
+	                "The ports and protocols that a closed VM admits, like `22`, `500/udp`, `icmp` or `all`. Without "
+	                "it, they stay.",
+	                .shape = "[string]"),
+	            ARGS_CHANGE),
 	  "VipChange", .may_create = true, .has_etag = true, .run = vip_editing_give },
 	{ "vip.take", "DELETE", "/v1/vips/{vip}/vm", "Take a whole VIP from its VM",
 	  "This deletes the VIP unless it has endpoints or is reserved.",

@@ -6,6 +6,7 @@
 
 #include "common/base/scope.h"
 #include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/names/vm_lookup.h"
@@ -51,6 +52,27 @@ static int refuse_edit(struct api_call *call, struct vip_edit edit)
 	return call->err.code;
 }
 
+static void warn_of_closed_vm(struct api_call *call, struct vip_change *c)
+{
+	const struct vip_vm *vm = &c->change.vip->vm;
+	SCOPED(store_fini) struct store state = {};
+	if (client_query_aside(call->client, query_addr(OBJECT_DIP, QUERY_KEY, &vm->dip, WITH_POLICY), &state,
+	                       &(bool){ false }, &(struct error){}) != 0)
+		return;
+	const enum policy_protection protection = dip_policy_protection(store_lookup_policy(&state, &vm->dip));
+	const char *text = nullptr;
+	if (vm->n_open == 0 && protection == PROTECTION_CLOSED)
+		text = "the VM is closed, so the address admits no connections: name its ports with `vip give --open`";
+	else if (vm->n_open > 0 && protection == PROTECTION_GROUPS)
+		text = "vm.open has no effect, because the VM's security groups decide";
+	else if (vm->n_open > 0 && protection != PROTECTION_CLOSED)
+		text = "vm.open has no effect, because the VM is open at all its ports";
+	if (text != nullptr && c->warnings == nullptr)
+		c->warnings = json_array();
+	if (text != nullptr)
+		json_array_append_new(c->warnings, json_string(text));
+}
+
 static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
@@ -66,6 +88,10 @@ static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_c
 		return refuse_edit(call, edit);
 	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete)
 		TRY(vip_change_review(call, c));
+	if (edit.n_open > 0 && s->schema.refusal.code != 0) // an older leader would ignore the ports
+		return error_copy(&call->err, &s->schema.refusal);
+	if (edit.kind == VIP_EDIT_GIVE)
+		warn_of_closed_vm(call, c);
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		vip_change_warn_of_owner(call, c);
 	s->changes = (struct change_list){ 1, 1, &c->change };
@@ -105,6 +131,38 @@ static int run_edit(struct api_call *call, const json_t *args, struct vip_edit e
 	return code;
 }
 
+// Parses a protocol's name, "all", or ports, which are those of TCP unless the text names UDP.
+static int parse_open_port(const char *text, struct traffic *ret_traffic, struct error *err)
+{
+	const struct field_word *protocol = field_word_parse(traffic_protocols, strcmp(text, "all") == 0 ? "any" : text);
+	struct typed_ports ports;
+	if (protocol != nullptr) {
+		*ret_traffic = (struct traffic){ .protocol = (uint8_t)protocol->value };
+		return 0;
+	}
+	TRY(typed_ports_parse(text, &ports, err));
+	if (ports.target != 0)
+		return error_set(err, ERR_INVALID, "a floating IP translates no ports, got \"%.40s\"", text);
+	*ret_traffic = (struct traffic){ .protocol = ports.protocol != 0 ? ports.protocol : TRAFFIC_TCP,
+		                             .first_port = ports.first,
+		                             .last_port = ports.last != 0 ? ports.last : ports.first };
+	return 0;
+}
+
+static int read_open_ports(const json_t *args, struct vip_edit *edit, struct error *err)
+{
+	const json_t *list = json_given(args, "open");
+	TRY(edit_check_words(args, "open", err));
+	if (json_array_size(list) > LIMIT_OPEN_PORTS)
+		return error_set(err, ERR_INVALID, "open: has more than %u entries; use a security group", LIMIT_OPEN_PORTS);
+	edit->sets_open = list != nullptr;
+	edit->n_open = (uint32_t)json_array_size(list);
+	for (uint32_t i = 0; i < edit->n_open; i++)
+		if (parse_open_port(json_string_value(json_array_get(list, i)), &edit->open[i].traffic, err) != 0)
+			return error_prefix(err, "open[%u]: ", i);
+	return 0;
+}
+
 int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct vip_edit edit = { .kind = VIP_EDIT_GIVE,
@@ -118,6 +176,8 @@ int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 			call,
 			"tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%.63s\"",
 			json_get_text(args, "tenant"));
+	if (read_open_ports(args, &edit, &call->err) != 0)
+		return api_bad_request(call);
 	return run_edit(call, args, edit, "given", ret_result);
 }
 

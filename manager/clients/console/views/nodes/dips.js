@@ -111,6 +111,7 @@ const details = (address) =>
     ["MAC", address.mac],
     ["Moving to", address.move?.to],
     ["Security groups", address.groups.length ? address.groups.map((group) => h("div", {}, link("group", `${address.tenant}/${group}`, group))) : UNKNOWN],
+    ["Firewall", address.firewall && label(address.firewall)],
     ["Egress limit", [address.egress_pps && packetRate(address.egress_pps), address.egress_bps && bitRate(address.egress_bps)].filter(Boolean).join(", ")],
   ]));
 
