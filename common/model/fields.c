@@ -223,6 +223,11 @@ const struct record endpoint_record = { "an endpoint", RECORD(endpoint_fields), 
 
 // ---- the whole address ----
 
+static const struct field open_port_fields[] = {
+	TRAFFIC_ROWS(open_port, traffic, "the clients. Without it, anybody may connect", false),
+};
+const struct record open_port_record = { "an open port", RECORD(open_port_fields) };
+
 static const struct field vip_vm_fields[] = {
 	{ "dip", .type = FIELD_ADDR, AT(vip_vm, dip), .is_required = true, .example = "\"10.1.1.11\"",
 	  .text = "the VM's address, of the VIP's family" },
@@ -242,6 +247,9 @@ static const struct field vip_vm_fields[] = {
 	  .record = &prefix_record, .example = "[\"192.0.2.66/32\"]",
 	  .text = "like an endpoint's `deny`, but it also filters replies to the VM's own connections",
 	  .if_null = none_denied },
+	{ "open", LIST(FIELD_LIST, vip_vm, open), 0, LIMIT_OPEN_PORTS, .unit = "port", .record = &open_port_record,
+	  .text = "the connections that a tenant's VM admits if it has no security groups", .otherwise = "none",
+	  .feature = FEATURE_CLOSED_VMS },
 };
 const struct record vip_vm_record = { "a VM", RECORD(vip_vm_fields) };
 

@@ -1,6 +1,7 @@
 // The authorizations of a snapshot (config.h). authorizations.h describes them.
 #include <string.h>
 
+#include "common/model/objects/covered.h"
 #include "hostagent/core/config/config_build.h"
 
 static bool authorization_is_used(const void *slot)
@@ -145,8 +146,10 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 	// An attachment may rename the VM at its interface. A start never does: the address was deleted in between.
 	const bool has_other_vm =
 		old != nullptr && is_other(old->vm, g.vm) && (old->interface != g.interface || info->declared != 0);
-	g.had_no_groups =
-		policy == nullptr || policy->n_groups == 0 || (old != nullptr && old->had_no_groups && !has_other_vm);
+	// The connections of a closed member have no flows within its network.
+	const bool is_closed = dip_policy_is_closed(policy) && !network_prefixes_contain(&b->store->settings, &info->dip);
+	const bool is_tracked = is_closed || (policy != nullptr && policy->n_groups > 0);
+	g.had_no_groups = !is_tracked || (old != nullptr && old->had_no_groups && !has_other_vm);
 	put_authorization(b, g, old, has_other_vm);
 	put_outside(b, &info->dip, info->host);
 	put_outside(b, &info->dip, info->move.other_host);

@@ -16,6 +16,7 @@
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/lease_digests.h"
 #include "manager/core/state/move_rules.h"
+#include "manager/core/state/nic_rules.h"
 #include "manager/core/state/read_set.h"
 #include "manager/core/state/marks.h"
 #include "manager/core/state/rules.h"
@@ -74,6 +75,8 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 {
 	const uint32_t step = (uint32_t)sign;
 	const void *object = store_lookup(&s->store, key);
+	if (key->kind == OBJECT_DIP || key->kind == OBJECT_DIP_POLICY)
+		s->n_open_vms += (uint32_t)(sign * nic_rules_count_open(s, &key->addr));
 	if (object == NULL)
 		return;
 	if (key->kind == OBJECT_HOST) {
@@ -171,6 +174,8 @@ int cluster_state_put(struct cluster_state *s, struct change *c, struct progress
 {
 	if (c->key.kind == OBJECT_DIP)
 		return cluster_state_put_dip(s, c, p, err);
+	if (c->key.kind == OBJECT_DIP_POLICY && !c->is_delete)
+		nic_rules_settle_firewall(&s->store, c->policy);
 	return cluster_state_put_as_is(s, c, p, err);
 }
 
@@ -570,6 +575,8 @@ uint32_t cluster_state_node_schema_after_raise(const struct cluster_state *s, ui
 	const uint32_t needed = cluster_state_node_schema(s, schema);
 	if (schema < SCHEMA_EXPLICIT)
 		return needed;
+	if (s->store.policies.n > 0) // the tenants' next VMs will be closed
+		return features[FEATURE_CLOSED_VMS].node_schema;
 	struct change put = { .key.kind = OBJECT_SETTINGS, .settings = s->store.settings };
 	inherited_apply(inherited_of(&s->store), &put.settings);
 	const uint32_t written = feature_node_schema(&(struct change_list){ 1, 1, &put });

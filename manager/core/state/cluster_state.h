@@ -54,6 +54,7 @@ struct cluster_state {
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had
 	uint32_t n_using[N_FEATURES]; // derived: documents that use a feature which muxes and agents must know
+	uint32_t n_open_vms; // derived: by nic_rules_count_open
 	uint32_t n_vips6; // derived: VIPs of IPv6
 	uint32_t n_drained_hosts; // derived: HOST_DRAINED
 	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal

@@ -519,10 +519,10 @@ static void append_policy(const struct turn *t)
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_policy *p = store_lookup_policy(t->store, &t->old->key.addr);
 	p = p != NULL ? p : &none;
-	append(t,
-	       event_make(EVENT_DIP_POLICY_SET, ip_addr_format(&t->old->key.addr, text),
-	                  "tenant %s, groups %u, egress_pps %llu, egress_bps %llu", p->tenant[0] != '\0' ? p->tenant : "-",
-	                  p->n_groups, (unsigned long long)p->egress_pps, (unsigned long long)p->egress_bps));
+	append(t, event_make(EVENT_DIP_POLICY_SET, ip_addr_format(&t->old->key.addr, text),
+	                     "tenant %s, groups %u, egress_pps %llu, egress_bps %llu%s",
+	                     p->tenant[0] != '\0' ? p->tenant : "-", p->n_groups, (unsigned long long)p->egress_pps,
+	                     (unsigned long long)p->egress_bps, dip_policy_is_closed(p) ? ", closed" : ""));
 }
 
 static void append_standing(const struct turn *t)

@@ -242,7 +242,8 @@ void filter_plain(const struct agent *a, const struct packet *p, struct decision
 	if (reason == DROP_NONE)
 		return;
 	// Only the client knows. Its answer to the keep-alive begins the flow, and the server's retransmission passes.
-	if ((reason == DROP_GROUP_IN || reason == DROP_GROUP_OUT || reason == DROP_ACCESS_DENIED) &&
+	if ((reason == DROP_GROUP_IN || reason == DROP_GROUP_OUT || reason == DROP_ACCESS_DENIED ||
+	     reason == DROP_VM_CLOSED) &&
 	    x.kind == PLAIN_SEGMENT && p->status == DROP_NONE && p->segment_bytes == 0 && may_be_older_reply(a, &x)) {
 		d->notes |= NOTE_KEEPALIVE;
 		return;

@@ -292,7 +292,8 @@ export class Form extends Fields {
       h("legend", {}, "VM"),
       this.choices.describe(picked ? [picked] : [], wanted, row),
       row(undefined, "No VM. Keep the address reserved"),
-      this.error("vm.dip") ?? h("small", {}, "Every port of the VM becomes public, unless a security group restricts it."));
+      this.error("vm.dip") ?? h("small", {},
+        "A tenant's VM admits only what its security groups allow, or else the ports in vm.open of the Document tab."));
   }
 
   /** @param {Draft} draft @param {(vip: Vip) => void} change */
