@@ -7,14 +7,14 @@ from api.case import ApiTest
 from api.test_bad_arguments import ANSWERED, Requests, target_of
 from harness import dip, document, endpoint
 
-POLICY = "tenant groups egress_pps egress_bps"
+POLICY = "tenant groups firewall egress_pps egress_bps"
 # A null counts as an absent field here, which keeps a value, or chooses a default that allows no more than a value would.
 MAY_BE_NULL = {
-    "vip.give": "tenant as_is dhcp direct",
+    "vip.give": "tenant as_is dhcp direct open",
     "transaction.apply": "groups networks pools settings delete if_versions prune take_over",
     "address.set": POLICY,
     "attachment.put": f"mac take_interface via dns gateway {POLICY}",
-    "member.put": "mac take_interface address groups egress_pps egress_bps",
+    "member.put": "mac take_interface address groups firewall egress_pps egress_bps",
     "member.prepare": "mac take_interface address",
     "move.cold": "dip network",
     "move.prepare": "mac take_interface",

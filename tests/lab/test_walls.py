@@ -66,6 +66,20 @@ class Walls(LabTest):
         self.set_vm(STRANGER, "--tenant", "shop", "--groups", "web")
         self.assert_reaches(STRANGER, dips(DB), ALL_WAYS)
 
+    def test_a_tenants_vm_is_closed_at_all_its_addresses_and_explain_tells_how_to_open_it(self):
+        self.serve(DB)
+        for vm, tenant in ((DB, "shop"), (WEB, "shop"), (STRANGER, "other")):
+            self.addCleanup(self.lab.anantactl, "dip", "set", dip(vm), "--tenant", "", "--wait")
+            self.lab.anantactl("dip", "set", dip(vm), "--tenant", tenant, "--wait")
+        self.assert_reaches(WEB, dips(DB), ALL_WAYS)
+        self.assert_reaches(STRANGER, dips(DB), [])
+        self.assertEqual(self.lab.ask("explain", dip(WEB), f"{dip(DB)}:{PORT}")["result"], "delivered")
+        for source in (dip(STRANGER), dip(NEIGHBOUR), self.client):
+            self.assertEqual(self.lab.ask("explain", source, f"{dip(DB)}:{PORT}")["reason"], "vm_closed")
+            self.assertIn(f"dip set {dip(DB)} --firewall open", self.lab.anantactl("explain", source, f"{dip(DB)}:{PORT}").stdout)
+        self.lab.anantactl("dip", "set", dip(DB), "--firewall", "open", "--wait")
+        self.assert_reaches(STRANGER, dips(DB), ALL_WAYS)
+
     def test_a_vip_is_no_way_around_a_group(self):
         self.build_shop()
         for vip, family in ((self.vip, 4), (self.vip6, 6)):
@@ -131,7 +145,7 @@ class Walls(LabTest):
     def test_the_lists_of_an_endpoint_hold_at_its_dips_for_other_tenants(self):
         self.serve(DB)
         for vm in (DB, WEB):
-            self.set_vm(vm, "--tenant", "test")
+            self.set_vm(vm, "--tenant", "test", "--firewall", "open")
         for vip, family, allowed in ((self.vip, 4, "192.0.2.0/24"), (self.vip6, 6, "2001:db8:dead::/48")):
             self.apply(*({**endpoint([DB], 80, PORT, protocol, protocol, family), "allow": [allowed]} for protocol in ("tcp", "udp")), vip=vip)
         self.set_vm(NEIGHBOUR, "--tenant", "other")

@@ -129,7 +129,12 @@ static enum drop_reason judge_naively(const struct question *q, uint32_t *ret_n_
 {
 	if (q->direction == RULE_OUT)
 		return is_closed(q) ? DROP_INFRASTRUCTURE : groups_allow(q) ? DROP_NONE : DROP_GROUP_OUT;
-	return !lists_allow(q, ret_n_endpoints) ? DROP_ACCESS_DENIED : groups_allow(q) ? DROP_NONE : DROP_GROUP_IN;
+	if (!lists_allow(q, ret_n_endpoints))
+		return DROP_ACCESS_DENIED;
+	const struct dip_policy *own = store_lookup_policy(&f.store, &q->dip);
+	if (own != nullptr && own->firewall == FIREWALL_CLOSED)
+		return is_of(&q->remote, own->tenant) ? DROP_NONE : DROP_VM_CLOSED;
+	return groups_allow(q) ? DROP_NONE : DROP_GROUP_IN;
 }
 
 // ---- chance ----
@@ -217,6 +222,10 @@ static struct change any_change(void)
 		return kind == 0 ? any_settings() : any_lists();
 	struct change c =
 		kind < 5 ? any_group() : test_put_policy(in_family(ANY_OF(dips), pick(2) == 0), ANY_OF(tenants), ANY_OF(sets));
+	if (kind >= 8 && c.policy->n_groups < 2) {
+		c.policy->n_groups = 0;
+		c.policy->firewall = FIREWALL_CLOSED;
+	}
 	const struct change delete = { .key = c.key, .is_delete = true };
 	if (pick(8) != 0)
 		return c;
@@ -288,7 +297,7 @@ START_TEST(compiled_walls_say_what_the_rules_say)
 			seen[ask()]++;
 	}
 	ck_assert(seen[DROP_NONE] > 1000 && seen[DROP_GROUP_IN] > 1000 && seen[DROP_GROUP_OUT] > 1000);
-	ck_assert(seen[DROP_INFRASTRUCTURE] > 1000 && seen[DROP_ACCESS_DENIED] > 100);
+	ck_assert(seen[DROP_INFRASTRUCTURE] > 1000 && seen[DROP_ACCESS_DENIED] > 100 && seen[DROP_VM_CLOSED] > 1000);
 	fixture_fini(&f);
 }
 END_TEST

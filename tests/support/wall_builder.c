@@ -75,6 +75,20 @@ struct change test_put_policy(const char *dip, const char *tenant, const char *g
 	return (struct change){ .key = object_key_of(OBJECT_DIP_POLICY, p), .policy = p };
 }
 
+struct change test_put_closed(const char *dip, const char *tenant)
+{
+	const struct change c = test_put_policy(dip, tenant, "");
+	c.policy->firewall = FIREWALL_CLOSED;
+	return c;
+}
+
+void test_add_open(struct vip_config *vip, const char *rule)
+{
+	vip->vm.open = memory_resize(vip->vm.open, vip->vm.n_open + 1, sizeof *vip->vm.open);
+	CHECK(vip->vm.open != nullptr);
+	vip->vm.open[vip->vm.n_open++].traffic = test_rule(rule).traffic;
+}
+
 void test_add_access(struct endpoint *e, const char *prefix, bool allows)
 {
 	struct access_rule rule = { .allows = allows };

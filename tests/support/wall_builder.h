@@ -13,5 +13,11 @@ void test_add_rule(struct security_group *g, struct group_rule rule);
 // `groups`: names, separated by spaces.
 struct change test_put_policy(const char *dip, const char *tenant, const char *groups);
 
+// The policy of a tenant's VM that has the default firewall.
+struct change test_put_closed(const char *dip, const char *tenant);
+
+// Lets a floating IP open the connections of a rule, such as "in tcp 22 from anywhere".
+void test_add_open(struct vip_config *vip, const char *rule);
+
 // Appends to the endpoint's access lists.
 void test_add_access(struct endpoint *e, const char *prefix, bool allows);

@@ -48,6 +48,7 @@ static void print_help(void)
 	       "  --flows N       flows that are there, of which packets are drawn       (1048576)\n"
 	       "  --vms N         VMs of the host, each with a VIP                       (16)\n"
 	       "  --rules N       each VM has ten security groups with N rules each way  (0)\n"
+	       "  --closed        the VMs are closed, as a tenant's are by default, and all connections have flows\n"
 	       "  --plain         with inbound, reply, new: connections to the DIPs themselves\n"
 	       "  --unserved      with inbound, reply: the same at a port of no endpoint, without flows\n"
 	       "  --as-is         with inbound, reply: the endpoints keep the VIP\n"
@@ -108,25 +109,16 @@ static struct bench_options site_options(struct bench_options o)
 struct bench_options bench_options_read(int argc, char **argv)
 {
 	static const struct option table[] = {
-		{ "path", required_argument, NULL, 'p' },
-		{ "flows", required_argument, NULL, 'f' },
-		{ "vms", required_argument, NULL, 'v' },
-		{ "rules", required_argument, NULL, 'r' },
-		{ "plain", no_argument, NULL, 'd' },
-		{ "unserved", no_argument, NULL, 'u' },
-		{ "as-is", no_argument, NULL, 'A' },
-		{ "members", no_argument, NULL, 'm' },
-		{ "networks", no_argument, NULL, 'N' },
-		{ "family", required_argument, NULL, '6' },
-		{ "expiry", no_argument, NULL, 'e' },
-		{ "small-pages", no_argument, NULL, 's' },
-		{ "burst", required_argument, NULL, 'b' },
-		{ "bursts", required_argument, NULL, 'n' },
-		{ "json", no_argument, NULL, 'j' },
-		{ "instructions", no_argument, NULL, 'i' },
-		{ "frame", required_argument, NULL, 'l' },
-		{ "help", no_argument, NULL, 'h' },
-		{ 0 },
+		{ "path", required_argument, NULL, 'p' },   { "flows", required_argument, NULL, 'f' },
+		{ "vms", required_argument, NULL, 'v' },    { "rules", required_argument, NULL, 'r' },
+		{ "closed", no_argument, NULL, 'C' },       { "plain", no_argument, NULL, 'd' },
+		{ "unserved", no_argument, NULL, 'u' },     { "as-is", no_argument, NULL, 'A' },
+		{ "members", no_argument, NULL, 'm' },      { "networks", no_argument, NULL, 'N' },
+		{ "family", required_argument, NULL, '6' }, { "expiry", no_argument, NULL, 'e' },
+		{ "small-pages", no_argument, NULL, 's' },  { "burst", required_argument, NULL, 'b' },
+		{ "bursts", required_argument, NULL, 'n' }, { "json", no_argument, NULL, 'j' },
+		{ "instructions", no_argument, NULL, 'i' }, { "frame", required_argument, NULL, 'l' },
+		{ "help", no_argument, NULL, 'h' },         { 0 },
 	};
 	struct bench_options o = { .path = BENCH_INBOUND,
 		                       .n_flows = 1u << 20,
@@ -140,6 +132,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'f': o.n_flows = read_number("flows", 64, 1u << 27); break;
 		case 'v': o.n_vms = read_number("vms", 1, 250); break;
 		case 'r': o.n_rules = read_number("rules", 10, 2048); break;
+		case 'C': o.is_closed = true; break;
 		case 'd': o.is_plain = true; break;
 		case 'A': o.as_is = true; break;
 		case 'u': o.is_plain = o.is_unserved = true; break;

@@ -29,6 +29,7 @@ struct bench_options {
 	uint32_t n_flows;
 	uint32_t n_vms;
 	uint32_t n_rules; // of each direction, in the ten security groups of every VM; 0: no groups
+	bool is_closed; // the VMs have a tenant, and no groups
 	uint32_t burst;
 	uint32_t n_rounds;
 	uint32_t frame_bytes; // of large frames; 0: small packets

@@ -13,6 +13,7 @@
 #include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/vip_builder.h"
+#include "common/model/value_text.h"
 #include "tests/support/wall_builder.h"
 
 static const be32 mux_address = 0x1f00000a; // 10.0.0.31
@@ -98,6 +99,8 @@ static void put_vm(struct bench_world *w, uint32_t vm)
 	v->vip = addr_of(w, vip_of(vm));
 	if (w->is_whole) {
 		v->vm.dip = dip;
+		if (w->is_closed)
+			test_add_open(v, "in tcp 80 from anywhere");
 		bench_put(s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v });
 		return;
 	}
@@ -157,6 +160,19 @@ static void put_groups(struct bench_world *w)
 	}
 }
 
+// Clients that use the DIPs themselves must belong to the tenant.
+static void close_vms(struct bench_world *w)
+{
+	for (uint32_t vm = 0; vm < w->n_vms; vm++) {
+		const struct ip_addr dip = addr_of(w, dip_of(vm));
+		bench_put(&w->store, test_put_closed(IP_ADDR_TEXT(&dip), "bench"));
+	}
+	for (uint32_t i = 0; w->is_plain && i < 4096; i++) {
+		const struct ip_addr client = addr_of(w, be32_from(0x64400000u + i));
+		bench_put(&w->store, test_put_closed(IP_ADDR_TEXT(&client), "bench"));
+	}
+}
+
 static void put_networks(struct bench_world *w)
 {
 	struct cluster_settings *s = &w->store.settings;
@@ -189,6 +205,8 @@ static void put_all(struct bench_world *w)
 		put_history(w, vm);
 	if (w->n_rules > 0)
 		put_groups(w);
+	else if (w->is_closed)
+		close_vms(w);
 }
 
 static void make_config(struct bench_world *w, void (*fill_store)(struct store *s))
@@ -602,8 +620,9 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o, void
 	w->n_flows = o->n_flows;
 	w->n_vms = o->n_vms;
 	w->n_rules = o->n_rules;
+	w->is_closed = o->is_closed;
 	w->is_plain = o->is_plain;
-	w->vm_port = o->is_unserved ? 9090 : o->as_is ? 80 : 8080;
+	w->vm_port = o->is_unserved ? 9090 : o->as_is || (w->is_whole && w->is_closed) ? 80 : 8080;
 	w->as_is = o->as_is;
 	w->has_networks = o->has_networks;
 	w->has_members = o->has_members;
@@ -626,7 +645,7 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o, void
 	}
 	if (w->is_snat)
 		make_snat(w, o->path);
-	else if (!w->is_whole && !o->is_unserved)
+	else if (w->is_closed || (!w->is_whole && !o->is_unserved))
 		open_flows(w);
 	if (o->has_expiry && bench_makes_flows(o->path))
 		let_expire(w);

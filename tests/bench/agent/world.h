@@ -26,6 +26,7 @@ struct bench_world {
 	uint64_t random;
 	uint32_t next_new; // number of the flow that comes next
 	uint32_t n_rules;
+	bool is_closed;
 	bool is_plain;
 	bool as_is;
 	bool has_networks;

@@ -29,6 +29,7 @@ void model_set_tenant(struct model *m, int dip, int tenant, unsigned groups)
 	for (struct model_vip *v = m->vips; tenant != NONE && v < m->vips + N_VIPS; v++)
 		if (v->bound_to[dip] == FIRST_TENANT || v->tenant == tenant)
 			v->bound_to[dip] = tenant;
+	d->is_opened &= tenant == d->tenant && groups == 0;
 	d->tenant = tenant;
 	d->groups = groups;
 }
@@ -176,9 +177,26 @@ static bool lists_allow_at_dip(const struct model *m, const struct leg *leg)
 	return users == 0 || (tenant != NONE && tenant == m->dips[dip].tenant);
 }
 
+bool model_is_open(const struct model_dip *d)
+{
+	return d->groups == 0 && (d->tenant == NONE || d->is_opened);
+}
+
+// A port that a whole VIP opens is open at the DIP, too.
+static bool default_admits(const struct model *m, const struct leg *leg)
+{
+	const int dip = leg->local.address;
+	if (m->dips[dip].groups != 0 || model_is_open(&m->dips[dip]) || (leg->vip != NONE && leg->role != ROLE_WHOLE))
+		return true;
+	for (int i = 0; i < N_VIPS; i++)
+		if (model_uses(m, i, dip, ROLE_WHOLE) && m->vips[i].opens_admin_port && leg->local.port == ADMIN_PORT)
+			return true;
+	return tenant_of(m, leg->remote.address) == m->dips[dip].tenant;
+}
+
 bool model_allows(const struct model *m, const struct leg *leg, bool is_in)
 {
-	if (!groups_allow(m, leg, is_in))
+	if (!groups_allow(m, leg, is_in) || (is_in && !default_admits(m, leg)))
 		return false;
 	if (!is_in || leg->remote.address == FRIEND)
 		return true;

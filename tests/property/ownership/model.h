@@ -21,6 +21,7 @@ struct model_dip {
 	int route; // the host that the network sends its packets to
 	int tenant;
 	unsigned groups; // of its tenant, as bits
+	bool is_opened; // somebody has opened the VM since it got its tenant, and since it last had groups
 };
 
 // An operator has listed a DIP that has no tenant yet.
@@ -32,6 +33,7 @@ struct model_vip {
 	int tenant; // NONE: the VIP does not exist
 	unsigned dips[N_ROLES]; // as bits
 	unsigned ever_listed; // likewise, since the VIP was made
+	bool opens_admin_port; // of a whole VIP
 	bool has_list; // that allows only FRIEND
 	int bound_to[N_DIPS]; // whose each listed DIP may be, beside the VIP's tenant's: a tenant, NONE or FIRST_TENANT
 };
@@ -104,7 +106,10 @@ unsigned model_interfaces(const struct model *m, int host);
 bool model_is_served(const struct model *m, int dip);
 bool model_is_reachable(const struct model *m, int dip);
 
-// Do groups and access lists let this connection begin, inbound or outbound?
+// Returns true if the VM has neither groups nor the default firewall.
+bool model_is_open(const struct model_dip *d);
+
+// Do groups, the default firewall and access lists let this connection begin, inbound or outbound?
 bool model_allows(const struct model *m, const struct leg *leg, bool is_in);
 
 // The list of a whole VIP holds for each inbound packet, replies included.

@@ -443,6 +443,11 @@ static struct change put_vip(const struct trial *t, int vip, const struct model_
 		config->vm = (struct vip_vm){ .dip = t->site->addrs[__builtin_ctz(v->dips[ROLE_WHOLE])],
 			                          .n_access = v->has_list,
 			                          .access = memory_copy(&only_friend, sizeof only_friend) };
+	if (v->opens_admin_port) {
+		note(t, " open=%d", ADMIN_PORT);
+		test_add_open(config, "in tcp 22 from anywhere");
+		test_add_open(config, "in udp 22 from anywhere");
+	}
 	return test_put_vip(config);
 }
 
@@ -478,6 +483,7 @@ static bool apply_vip(struct trial *t, const struct step *s)
 		is_whole &= i == s->vip || !has_bit(m->vips[i].dips[ROLE_WHOLE], s->dip);
 	if (is_whole) {
 		next.dips[ROLE_WHOLE] = 1u << s->dip;
+		next.opens_admin_port = trial_pick(t, 2) == 0;
 	} else {
 		next.dips[ROLE_ENDPOINT] = choice & (unsigned)trial_pick(t, 1 << N_DIPS);
 		next.dips[ROLE_SNAT] = choice & (unsigned)trial_pick(t, 1 << N_DIPS);
@@ -559,9 +565,15 @@ static bool change_policy(struct trial *t, const struct step *s)
 	const bool is_allowed = is_operator || d->tenant == tenant;
 	if (d->state == VM_DELETED)
 		return false;
-	expect(t, is_allowed, is_operator ? OPERATOR : tenants[tenant], put_policy(t, s->dip, tenant, groups));
+	const struct change c = put_policy(t, s->dip, tenant, groups);
+	const enum firewall firewall = tenant != NONE && groups == 0 ? (enum firewall)trial_pick(t, 3) : FIREWALL_UNNAMED;
+	c.policy->firewall = firewall;
+	note(t, " firewall=%d", firewall);
+	expect(t, is_allowed, is_operator ? OPERATOR : tenants[tenant], c);
 	if (is_allowed)
 		model_set_tenant(&t->model, s->dip, tenant, groups);
+	if (is_allowed && firewall != FIREWALL_UNNAMED)
+		t->model.dips[s->dip].is_opened = firewall == FIREWALL_OPEN;
 	return true;
 }
 

@@ -45,7 +45,7 @@ static struct end end_of(const struct model *m, struct leg leg)
 		                 .run = d->run,
 		                 .tenant = d->tenant,
 		                 .sources = sources_of(m, leg.local.address),
-		                 .may_turn = d->groups == 0 };
+		                 .may_turn = model_is_open(d) };
 }
 
 static bool is_alive(const struct model *m, const struct end *e)
@@ -177,7 +177,7 @@ static void note_change(const struct model *m, struct connection *c)
 		if (!is_dip(dip))
 			continue;
 		const bool leaves_site = side == CLIENT && !is_dip(e->leg.remote.address);
-		e->may_turn |= m->dips[dip].groups == 0 || m->dips[dip].tenant != e->tenant;
+		e->may_turn |= model_is_open(&m->dips[dip]) || m->dips[dip].tenant != e->tenant;
 		c->must_last &= is_alive(m, e) && is_promised(m, &e->leg, side) && m->dips[dip].tenant == e->tenant &&
 		                (!leaves_site || sources_of(m, dip) == e->sources);
 	}

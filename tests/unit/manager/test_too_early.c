@@ -151,6 +151,32 @@ START_TEST(finalize_waits_for_a_mux_that_would_miss_an_inherited_value)
 }
 END_TEST
 
-SUITE_MAIN("too early", a_new_setting_raises_the_schema_once_all_programs_know_it,
+#define ATTACH(n) "ctl host attach host1 --name vm" #n " --interface vm" #n " --dip 10.1.1.1" #n " --tenant shop"
+
+START_TEST(vms_are_closed_only_from_finalize_on_and_once_all_nodes_know_it)
+{
+	begin();
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	CHECK_RUN(ATTACH(1) " && ctl tenant close shop", 1, "knows schema 16, not 17");
+	CHECK_RUN("ctl dip set 10.1.1.11 --firewall closed", 1, "knows schema 16, not 17");
+	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 --open 22", 1, "knows schema 16, not 17");
+	upgrade_manager();
+	CHECK_RUN(ATTACH(2) " --firewall open", 0, "attached");
+	ck_assert_uint_eq(schema_now(), SCHEMA_OLDEST);
+	ck_assert(connect_mux(SCHEMA_OLDEST));
+	CHECK_RUN("ctl cluster finalize", 1, "knows 16, not 17");
+	disconnect_mux();
+	CHECK_RUN("ctl cluster finalize && ctl cluster status", 0, "2 VMs are open");
+	ck_assert(connect_mux(SCHEMA_OLDEST));
+	CHECK_RUN(ATTACH(3), 1, "knows");
+	disconnect_mux();
+	CHECK_RUN(ATTACH(3) " && ctl dip show 10.1.1.13", 0, "firewall    closed");
+	ck_assert(!connect_mux(SCHEMA_OLDEST));
+	end();
+}
+END_TEST
+
+SUITE_MAIN("too early", vms_are_closed_only_from_finalize_on_and_once_all_nodes_know_it,
+           a_new_setting_raises_the_schema_once_all_programs_know_it,
            a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing,
            finalize_waits_for_a_mux_that_would_miss_an_inherited_value)

@@ -55,6 +55,7 @@ struct model_vip {
 	unsigned backends; // addresses, as bits
 	unsigned sources; // of SNAT
 	bool is_whole; // its one backend is also its one source
+	bool is_open; // of a whole VIP: it opens all ports of a VM without groups
 	unsigned left; // the addresses that it has listed since their VMs were deleted
 };
 

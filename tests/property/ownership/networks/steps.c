@@ -418,8 +418,14 @@ static bool change_policy(struct trial *t, const struct choice *c)
 	note(t, " tenant=%s groups=%s", site_tenants[tenant], group_names[group]);
 	expect(t, is_own, is_own ? tenants[tenant] : OPERATOR,
 	       test_put_policy(ip_addr_format(&addr, dip), site_tenants[tenant], group_names[group]));
-	if (is_own)
-		c->vm->group = group;
+	if (!is_own)
+		return true;
+	// A VM's first group also protects the addresses that it shares.
+	for (struct model_vm *shared = t->model.vms; c->vm->group == NO_GROUP && shared < t->model.vms + N_VMS; shared++)
+		if (is_known(shared) && shared->network == c->vm->network && has_bit(shared->sharers, c->vm->address) &&
+		    shared->group == NO_GROUP)
+			shared->group = group;
+	c->vm->group = group;
 	return true;
 }
 
@@ -467,6 +473,8 @@ static struct change put_vip(struct trial *t, const struct model_vip *v, int lis
 	CHECK(text_copy(config->network, sizeof config->network, network_names[v->network]));
 	if (v->is_whole) {
 		config->vm.dip = dip_of(t, listed, __builtin_ctz(v->backends));
+		if (v->is_open)
+			test_add_open(config, "in any from anywhere");
 		return test_put_vip(config);
 	}
 	add_endpoint(t, config, IP_PROTO_TCP, listed, v->backends);
@@ -518,6 +526,7 @@ static struct model_vip draw_vip(struct trial *t, int vip, int network)
 	next.backends = 1u << trial_pick_bit(t, in_use != 0 ? in_use : choice);
 	if (next.is_whole) {
 		next.sources = next.backends;
+		next.is_open = vip != 0;
 		return next;
 	}
 	next.backends |= choice & (unsigned)random_next(&t->random) & (unsigned)random_next(&t->random);

@@ -105,6 +105,11 @@ static bool groups_admit(const struct model *m, const struct model_vm *vm, int r
 	return model_allows(m, vm, remote, is_in) || (!is_first && model_allows(m, vm, remote, !is_in));
 }
 
+static bool is_closed_at(const struct model_vip *v, const struct model_vm *vm)
+{
+	return v != nullptr && v->is_whole && !v->is_open && vm->group == NO_GROUP;
+}
+
 // Returns what the packet violates, or NULL.
 static const char *check_passage(const struct model *m, const struct passage *p)
 {
@@ -119,6 +124,10 @@ static const char *check_passage(const struct model *m, const struct passage *p)
 	if (!groups_admit(m, p->sender, p->sent.dst.address, false, p->is_first))
 		return "passes the sender's groups";
 	const bool has_own_port = !is_vip(source); // SNAT may give a port to a second connection
+	const bool is_by_vip = is_vip(p->sent.dst.address) && !is_vip(p->seen.dst.address);
+	if (p->is_first && has_own_port && is_by_vip && model_is_current(m, p->receiver) &&
+	    is_closed_at(model_vip_with(m, NONE, p->sent.dst.address), p->receiver))
+		return "passes the receiver's default firewall";
 	return groups_admit(m, p->receiver, source, true, p->is_first && has_own_port) ? NULL
 	                                                                               : "passes the receiver's groups";
 }
@@ -213,6 +222,8 @@ static bool vip_accepts(const struct model *m, const struct model_vip *v, const 
 		if (vm == NULL || vm->state != VM_RUNNING)
 			continue;
 		if (!accepts(m, vm, source) || (vm == client && vm->group == GROUP_STRICT) || (vm == client && v->is_whole))
+			return false;
+		if (is_closed_at(v, vm))
 			return false;
 		has_vm = true;
 	}

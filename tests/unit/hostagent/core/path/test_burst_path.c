@@ -9,7 +9,7 @@
 #define REMOTE "198.51.100.7"
 
 enum kind { ENDPOINT, RANGE, AS_IS, SHOWN_PORT, PLAIN, WHOLE, WHOLE_AS_IS, WHOLE_DIRECT, SNAT, OUTSIDE, N_KINDS };
-enum { GROUPS = 1, LISTS = 2, VIAS = 4, HOST_FEATURES = 8, N_WORLDS = 16 };
+enum { GROUPS = 1, LISTS = 2, VIAS = 4, HOST_FEATURES = 8, CLOSED = 16, N_WORLDS = 32 };
 enum { N = 12, FIRST_PORT = 2048 };
 
 static struct agent_fixture f;
@@ -37,6 +37,8 @@ static void put_vip(bool is_ip6)
 	if (is_whole)
 		v->vm = (struct vip_vm){ test_addr(of(is_ip6, DIP)), .as_is = kind == WHOLE_AS_IS,
 			                     .is_direct = kind == WHOLE_DIRECT };
+	if (is_whole && (features & CLOSED) != 0)
+		test_add_open(v, "in any from anywhere");
 	fixture_change(&f, test_put_vip(v));
 }
 
@@ -44,7 +46,10 @@ static void put_policy(bool is_ip6)
 {
 	struct change c = test_put_policy(of(is_ip6, DIP), "shop", (features & GROUPS) != 0 ? "all" : "");
 	c.policy->egress_pps = (features & HOST_FEATURES) != 0 ? 1000000 : 0;
+	c.policy->firewall = (features & (CLOSED | GROUPS)) == CLOSED ? FIREWALL_CLOSED : FIREWALL_UNNAMED;
 	fixture_change(&f, c);
+	if (kind == PLAIN && (features & CLOSED) != 0)
+		fixture_change(&f, test_put_closed(of(is_ip6, REMOTE), "shop"));
 }
 
 static void put_dip(bool is_ip6)

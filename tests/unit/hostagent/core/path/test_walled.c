@@ -170,7 +170,99 @@ START_TEST(probes_pass_groups_and_limits)
 }
 END_TEST
 
-SUITE_MAIN("walled", refusals_count_for_each_group_and_outlast_changes, a_group_of_another_tenant_is_none_of_ones_own,
+// ---- closed VMs ----
+
+#define CLIENT "198.51.100.7"
+#define FLOATING "203.0.113.90"
+
+static enum drop_reason tcp_comes(const char *src, uint16_t from, const char *dst, uint16_t to, uint8_t flags)
+{
+	const struct test_tuple t = { .src = src, .dst = dst, .src_port = from, .dst_port = to };
+	struct test_frame frame = test_tcp(&t, flags, nullptr, 0);
+	if (strcmp(dst, VM) != 0)
+		frame = fixture_encapsulate("10.0.0.31", VM, &frame);
+	return fixture_inbound(&f, &frame).reason;
+}
+
+static enum drop_reason tcp_leaves(uint16_t from, const char *dst, uint16_t to, uint8_t flags)
+{
+	const struct test_tuple t = vm_tuple(VM, from, dst, to);
+	struct test_frame frame = test_tcp(&t, flags, nullptr, 0);
+	return fixture_outbound(&f, 0, &frame).reason;
+}
+
+static void put_floating_ip(const char *rule)
+{
+	struct vip_config *vip = test_empty_vip(FLOATING);
+	vip->vm.dip = test_addr(VM);
+	if (rule != nullptr)
+		test_add_open(vip, rule);
+	fixture_change(&f, test_put_valid_vip(vip));
+	fixture_pass(&f, 1);
+}
+
+START_TEST(a_closed_vm_admits_its_tenant_its_endpoints_and_replies)
+{
+	struct refusal last[REFUSALS_KEPT];
+	begin("");
+	fixture_change(&f, test_put_closed(VM, "shop"));
+	ck_assert_int_eq(comes(1, 53), DROP_VM_CLOSED);
+	ck_assert_uint_eq(refusal_log_read(&refusals[0], f.agent.now, last), 1);
+	ck_assert(last[0].direction == RULE_IN && last[0].port == 53 && strcmp(last[0].reason, "vm_closed") == 0);
+	fixture_change(&f, test_put_closed(PEER, "other"));
+	ck_assert_int_eq(comes(1, 53), DROP_VM_CLOSED);
+	ck_assert(leaves(0, 4000, 9) == DROP_NONE && comes(9, 4000) == DROP_NONE);
+	fixture_change(&f, test_put_policy(PEER, "shop", "a"));
+	ck_assert_int_eq(comes(1, 53), DROP_NONE);
+	ck_assert_int_eq(tcp_comes(CLIENT, 40000, "203.0.113.10", 80, TCP_SYN), DROP_NONE);
+	ck_assert_int_eq(tcp_comes(CLIENT, 40001, VM, 8080, TCP_SYN), DROP_VM_CLOSED);
+
+	const struct test_tuple local = vm_tuple("10.1.1.12", 4000, VM, 22);
+	struct test_frame frame = test_tcp(&local, TCP_SYN, nullptr, 0);
+	ck_assert_int_eq(fixture_outbound(&f, 1, &frame).reason, DROP_VM_CLOSED);
+	fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(a_floating_ip_opens_only_the_ports_that_it_names)
+{
+	begin("");
+	fixture_change(&f, test_put_closed(VM, "shop"));
+	put_floating_ip(nullptr);
+	ck_assert_int_eq(tcp_comes(CLIENT, 40000, FLOATING, 22, TCP_SYN), DROP_VM_CLOSED);
+	ck_assert_int_eq(tcp_leaves(40000, CLIENT, 443, TCP_SYN), DROP_NONE);
+	ck_assert_int_eq(tcp_comes(CLIENT, 443, FLOATING, 40000, TCP_SYN | TCP_ACK), DROP_NONE);
+	put_floating_ip("in tcp 22 from anywhere");
+	ck_assert_int_eq(tcp_comes(CLIENT, 40000, FLOATING, 23, TCP_SYN), DROP_VM_CLOSED);
+	ck_assert_int_eq(tcp_comes(CLIENT, 40000, FLOATING, 22, TCP_SYN), DROP_NONE);
+	ck_assert_int_eq(tcp_leaves(22, CLIENT, 40000, TCP_SYN | TCP_ACK), DROP_NONE);
+	ck_assert_int_eq(tcp_comes(CLIENT, 40000, FLOATING, 22, TCP_ACK), DROP_NONE);
+	put_floating_ip(nullptr);
+	ck_assert_int_eq(tcp_comes(CLIENT, 40000, FLOATING, 22, TCP_ACK), DROP_VM_CLOSED);
+	put_floating_ip("in tcp 22 from anywhere");
+	fixture_change(&f, test_put_policy(VM, "shop", "a"));
+	ck_assert_int_eq(tcp_comes(CLIENT, 40002, FLOATING, 22, TCP_SYN), DROP_GROUP_IN);
+	fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(closing_a_vm_ends_only_the_connections_of_strangers)
+{
+	fixture_init(&f, N_FLOWS);
+	fixture_change(&f, test_put_policy(VM, "shop", ""));
+	fixture_change(&f, test_put_policy(PEER, "shop", ""));
+	fixture_change(&f, test_put_closed(VM, "shop"));
+	ck_assert_int_eq(tcp_comes(CLIENT, 40000, VM, 22, TCP_ACK), DROP_VM_CLOSED);
+	ck_assert_int_eq(tcp_comes(PEER, 40000, VM, 22, TCP_ACK), DROP_NONE);
+	ck_assert_int_eq(tcp_comes(CLIENT, 443, VM, 40000, TCP_ACK), DROP_NONE); // as a keep-alive
+	ck_assert(tcp_leaves(40000, CLIENT, 443, TCP_ACK) == DROP_NONE && f.agent.flows.n_flows == 2);
+	fixture_fini(&f);
+}
+END_TEST
+
+SUITE_MAIN("walled", a_closed_vm_admits_its_tenant_its_endpoints_and_replies,
+           a_floating_ip_opens_only_the_ports_that_it_names, closing_a_vm_ends_only_the_connections_of_strangers,
+           refusals_count_for_each_group_and_outlast_changes, a_group_of_another_tenant_is_none_of_ones_own,
            forbidden_flows_end_in_half_a_second_however_often_the_walls_change,
            the_next_process_knows_who_began_a_connection, a_large_frame_passes_whole_or_is_refused_as_its_packets,
            a_dip_sends_as_much_as_its_own_limit_or_the_clusters_allows, probes_pass_groups_and_limits)

@@ -87,8 +87,9 @@ START_TEST(a_dip_is_a_member_from_its_attachment_to_its_detachment)
 	CHECK_RUN("ctl dip show 10.1.1.11", 1, "is not attached");
 	CHECK_RUN(GROUP("db", "") "ctl apply -f - && " ATTACH "10.1.1.11 --tenant shop --groups db --wait", 0, "attached",
 	          "acknowledged");
-	CHECK_RUN(ATTACH "10.1.1.11 && " ATTACH "2001:db8::11 && ctl dip set 10.1.1.11 --egress-pps 5000", 0,
-	          "2001:db8::11, has no security groups");
+	CHECK_RUN(ATTACH "10.1.1.11 && " ATTACH "2001:db8::11 && ctl dip set 10.1.1.11 --egress-pps 5000", 0, "set");
+	CHECK_RUN("ctl dip show 2001:db8::11 && ctl host detach host1 --dip 2001:db8::11", 0, "groups      db",
+	          "egress_pps  5000");
 	CHECK_RUN("ctl dip show 10.1.1.11", 0, "groups      db", "egress_pps  5000", "the host does not answer");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups db,web", 1, "there is no security group shop/web");
 	CHECK_RUN("ctl dip set 10.1.1.11 --tenant other", 2, "--groups: is needed");
@@ -98,6 +99,43 @@ START_TEST(a_dip_is_a_member_from_its_attachment_to_its_detachment)
 	CHECK_RUN("ctl host detach host1 --dip 10.1.1.11 && " ATTACH "10.1.1.11 && ctl dip show 10.1.1.11", 0,
 	          "tenant      -");
 	CHECK_RUN("ctl group delete shop/db", 0, "deleted");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_vm_begins_closed_and_one_command_closes_those_that_were_opened)
+{
+	begin();
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	CHECK_RUN(ATTACH "10.1.1.11 --firewall closed", 2, "--tenant: is needed");
+	CHECK_RUN(ATTACH "10.1.1.11 --tenant shop && " ATTACH "2001:db8::11 && ctl dip show 2001:db8::11", 0,
+	          "firewall    closed, as by default", "dip set 2001:db8::11 --firewall open");
+	CHECK_RUN("ctl dip set 10.1.1.11 --firewall open", 0, "warning: firewall: the VM is no longer closed");
+	CHECK_RUN(JSON("{`groups`:[]}") "ctl apply --prune -f - && ctl cluster status && ctl vm list", 0, "1 VM is open",
+	          "FIREWALL");
+	CHECK_RUN("ctl tenant close blog", 1, "has no VMs");
+	CHECK_RUN("ctl tenant close shop --dry-run; ctl dip show 2001:db8::11", 0, "firewall    open");
+	CHECK_RUN("ctl tenant close shop && ctl dip show 2001:db8::11 -o json && ctl cluster status", 0,
+	          "tenant shop closed", "\"firewall\": \"closed\"");
+	ck_assert_ptr_null(strstr(ctl_output, "is open"));
+	CHECK_RUN("ctl tenant close shop", 0, "unchanged");
+	CHECK_RUN(GROUP("db", "") "ctl apply -f - && ctl dip set 10.1.1.11 --groups db --firewall open", 2,
+	          "only to a VM without security groups");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_floating_ip_keeps_its_open_ports_until_the_command_names_others)
+{
+	begin();
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	CHECK_RUN(ATTACH "10.1.1.11 --tenant shop && ctl vip give 203.0.113.50 10.1.1.11", 0, "admits no connections");
+	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 --open 80:8080", 2, "translates no ports");
+	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 --open 22,500-510/udp,icmp", 0, "given");
+	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 && ctl vip show 203.0.113.50", 0, "unchanged",
+	          "open     tcp 22, udp 500-510, icmp");
+	CHECK_RUN("ctl export | ctl apply -f -", 0, "0 changed");
+	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 --open ''", 0, "given", "admits no connections");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -173,4 +211,5 @@ SUITE_MAIN("cli groups", every_change_warns_when_no_rule_admits_an_endpoint,
            a_group_is_planned_applied_rolled_back_and_deleted,
            an_export_has_the_groups_and_documents_without_any_prune_none, a_wrong_rule_is_refused_with_its_field,
            a_dip_is_a_member_from_its_attachment_to_its_detachment, a_new_cluster_is_closed_and_says_when_it_is_open,
-           a_rule_names_a_protocol_by_number)
+           a_vm_begins_closed_and_one_command_closes_those_that_were_opened,
+           a_floating_ip_keeps_its_open_ports_until_the_command_names_others, a_rule_names_a_protocol_by_number)

@@ -335,6 +335,7 @@ static const char *const changes[] = {
 	"grant set tenant/bank --verbs read",
 	"grant delete tenant/shop",
 	"tenant set shop --max-vips 9",
+	"tenant close shop",
 };
 
 // These need agents, an issuer, a site without networks or of the last release, or a machine. The tests of each
@@ -362,7 +363,7 @@ START_TEST(every_dry_run_reports_its_change_and_makes_none)
 			ck_assert_msg(is_planned_here(command_name(c, name)) || is_among(name, PLANNED_ELSEWHERE), "%s", name);
 	begin();
 	RUN("set -e; ctl vip policy web --on-overload blackhole" VERSION_OF " >web.version; "
-	    "ctl host attach host1 --name vm1-3 --dip 10.1.1.13 --interface vm3 --tenant shop; "
+	    "ctl host attach host1 --name vm1-3 --dip 10.1.1.13 --interface vm3 --tenant shop --firewall open; "
 	    "ctl vip add-backend web vm1-3; ctl vip give 203.0.113.50 vm1-3; "
 	    "ctl vip blackhole 203.0.113.50; ctl mux set mux2 --address 10.0.0.32; ctl mux set mux3 --address 10.0.0.34; "
 	    "ctl host drain host2; ctl dip share 10.1.1.100 --between vm1-1,vm1-2; "

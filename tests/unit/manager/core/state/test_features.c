@@ -104,7 +104,7 @@ static uint32_t count_fields_without_feature(const struct record *record)
 	uint32_t n = 0;
 	for (const struct field *f = record->fields; f < record->fields + record->n_fields; f++) {
 		n += f->feature == FEATURE_NONE;
-		if (f->record != NULL)
+		if (f->record != NULL && f->feature == FEATURE_NONE)
 			n += count_fields_without_feature(f->record);
 	}
 	return n;
