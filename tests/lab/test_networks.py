@@ -61,7 +61,7 @@ class NetworksTest(unittest.TestCase):
                           for tenant in ("shop", "bank")]
         self.lab.anantactl("apply", "-f", "-", "--wait", stdin=json.dumps(documents))
         for family in FAMILIES:
-            self.lab.anantactl("vip", "give", FLOATING[family], f"{private(4, family)}%prod", "--tenant", "shop", "--wait")
+            self.lab.anantactl("vip", "give", FLOATING[family], f"{private(4, family)}%prod", "--tenant", "shop", "--open", "all", "--wait")
         n_routes = 3 if self.has_locators else 4  # one route covers all private VIPs
         for family in FAMILIES:
             eventually(lambda: self.lab.exec("router1", "ip", f"-{family}", "route", "show", "via", private(31, family)).stdout.count("\n") == n_routes,
@@ -173,7 +173,7 @@ class NamespaceChecks(NetworksTest):
         return dict(line.partition("=")[::2] for line in said.read_text(encoding="utf-8").splitlines())
 
     def check_groups_name_private_addresses(self):
-        """.4 lets in .3 by its IPv4 address, and .2 by its group over IPv6."""
+        """.4 lets in .3 by its IPv4 address, and .2 by its group."""
         groups = [{"group": "friends", "tenant": "shop", "rules": [{"direction": "in"}, {"direction": "out"}]},
                   {"group": "db", "tenant": "shop", "rules": [{"direction": "in", "prefix": f"{private(3)}/32"}, {"direction": "in", "group": "friends"}]}]
         self.lab.anantactl("group", "apply", "-f", "-", stdin=json.dumps(groups))
@@ -182,8 +182,9 @@ class NamespaceChecks(NetworksTest):
             for member, group in policies.items():
                 self.lab.anantactl("dip", "set", member, "--groups", group, "--wait")
             self.assertEqual(self.whoami("vm2-1", private(4)), ("vm1-3", private(3)))
-            self.assertEqual(self.whoami("vm1-1", private(4, 6)), ("vm1-3", private(2, 6)))
-            self.assert_dropped([("vm1-1", private(4)), ("vm2-1", private(4, 6))], "group_in")
+            for family in FAMILIES:
+                self.assertEqual(self.whoami("vm1-1", private(4, family)), ("vm1-3", private(2, family)))
+            self.assert_dropped([("vm2-1", private(4, 6))], "group_in")
         finally:
             for member in policies:
                 self.lab.anantactl("dip", "set", member, "--groups", "", "--wait")

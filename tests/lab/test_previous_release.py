@@ -187,7 +187,7 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
 
     # --- features
 
-    def use_features(self):
+    def use_features(self, of_new_vms=""):
         """Puts the connections behind a security group, and makes one object of each kind."""
         self.token = self.run_line("access create upgrade")["token"]
         self.lab.anantactl("apply", "-f", "-", "--wait", stdin=json.dumps(GROUP))
@@ -196,10 +196,10 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
         for line in ("settings set dhcp.renew_s=600",
                      "pool create default 203.0.113.128/28 --rest 1d",
                      f"pool create transit 203.0.113.192/29 --announce bgp --communities {COMMUNITY[0]}:{COMMUNITY[1]}",
-                     "vm start sleeper host1 --dip 10.1.1.50 --interface vnet50 --tenant test",
+                     f"vm start sleeper host1 --dip 10.1.1.50 --interface vnet50 --tenant test {of_new_vms}",
                      "vm stop sleeper host1 --dip 10.1.1.50",
                      "network create prod --tenant test --subnet 172.20.0.0/24",
-                     "vm start member host1 --network prod --address 172.20.0.7 --interface vnet52"):
+                     f"vm start member host1 --network prod --address 172.20.0.7 --interface vnet52 {of_new_vms}"):
             self.run_line(line)
         self.named = self.run_line(f"vip create named --port 80 --to {dip('vm1-1')}:8080 --backup {dip('vm2-1')}:8080 --balance load --tenant test "
                                    "--wait=120")["vip"]
@@ -373,5 +373,5 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
         self.replace("host1", self.before)
         eventually(self.change, "those of the release have a change, too")
         self.assertEqual(set(self.lab.http(VIP, 40)["answers"]), set(VMS))
-        self.use_features()
+        self.use_features("--groups web")  # the release's agent cannot close a VM
         self.expect_traffic()

@@ -41,7 +41,7 @@ class SharingTest(unittest.TestCase):
 
     def share(self, address, floating, *vms, tenant="test"):
         self.lab.anantactl("dip", "share", address, "--between", ",".join(vms), "--wait")
-        self.lab.anantactl("vip", "give", floating, address, "--tenant", tenant, "--wait")
+        self.lab.anantactl("vip", "give", floating, address, "--tenant", tenant, "--open", "all", "--wait")
 
     def answerer(self, address, client="client1"):
         return self.lab.exec(client, "curl", "-sS", "--max-time", 1, f"http://{in_url(address)}:8080/").stdout.strip()

@@ -192,6 +192,32 @@ START_TEST(a_security_group_stops_what_the_filters_have_carried)
 	end_without_comparing();
 }
 
+START_TEST(a_closed_vm_stays_in_the_kernel)
+{
+	begin();
+	CHANGE(test_put_closed(backend(), "shop"));
+	CHANGE(test_put_closed(addr(NEIGHBOR), "shop"));
+	warm_both_ports();
+	run_whole((struct talk){ 1, 1000, IP_PROTO_TCP, .script = "SsADd" });
+	ck_assert_uint_eq(totals.n_left, 0);
+	ck_assert(send_to_both(datagram(NEIGHBOR, 4000, VM, 7000), false));
+	ck_assert(ends_up_carried(datagram(VM, 7000, NEIGHBOR, 4000), true));
+	ck_assert(ends_up_carried(datagram(NEIGHBOR, 4000, VM, 7000), false));
+	for (int i = 0; i < 2; i++) {
+		const struct change c = floating_ip(false);
+		test_add_open(c.vip, "in udp 7001 from anywhere");
+		fixture_change(i == 0 ? &plain : &cached, c);
+	}
+	agent_cache_review(&cached.agent);
+	const struct test_frame in = tunneled(datagram(CLIENT, 4000, FLOATING, 7001));
+	ck_assert(send_to_both(in, false) && ends_up_carried(datagram(VM, 7001, CLIENT, 4000), true));
+	ck_assert(ends_up_carried(in, false));
+	CHANGE(floating_ip(false));
+	CHANGE(test_put_closed(addr(NEIGHBOR), "blog"));
+	ck_assert(!carries(in, false) && !carries(datagram(NEIGHBOR, 4000, VM, 7000), false));
+	end_without_comparing();
+}
+
 START_TEST(the_end_of_a_tracked_flow_closes_its_entry_under_the_floating_ip)
 {
 	begin();
@@ -398,6 +424,7 @@ int main(void)
 		                           only_a_direct_vip_is_carried_without_a_tunnel,
 		                           snat_is_carried_until_the_vip_no_longer_lists_the_vm,
 		                           a_security_group_stops_what_the_filters_have_carried,
+		                           a_closed_vm_stays_in_the_kernel,
 		                           the_end_of_a_tracked_flow_closes_its_entry_under_the_floating_ip,
 		                           a_flow_through_an_endpoint_takes_over_the_tuple_of_a_stateless_entry,
 		                           a_direct_connection_is_not_translated_by_the_record_of_an_earlier_one,
