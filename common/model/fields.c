@@ -224,7 +224,15 @@ const struct record endpoint_record = { "an endpoint", RECORD(endpoint_fields), 
 // ---- the whole address ----
 
 static const struct field open_port_fields[] = {
-	TRAFFIC_ROWS(open_port, traffic, "the clients. Without it, anybody may connect", false),
+	{ "protocol", .type = FIELD_WORD, AS("protocol", open_port, traffic.protocol), .words = traffic_protocols,
+	  .standard = TRAFFIC_ANY, .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"",
+	  .text = "as in a rule of a security group", .if_null = "every protocol is open" },
+	{ "ports", .type = FIELD_RANGE, AS("first_port", open_port, traffic.first_port), 1, UINT16_MAX, 0, "port",
+	  "\"5000-5999\"", "for `tcp` and `udp`: the port or port range", .otherwise = "all",
+	  .if_null = "every port is open" },
+	{ .type = FIELD_NUMBER, AS("last_port", open_port, traffic.last_port) },
+	{ "prefix", .type = FIELD_PREFIX, AS("prefix", open_port, traffic.peers), .example = "\"192.0.2.0/24\"",
+	  .text = "the clients. Without it, anybody may connect", .if_null = "anybody may connect" },
 };
 const struct record open_port_record = { "an open port", RECORD(open_port_fields) };
 
@@ -248,8 +256,9 @@ static const struct field vip_vm_fields[] = {
 	  .text = "like an endpoint's `deny`, but it also filters replies to the VM's own connections",
 	  .if_null = none_denied },
 	{ "open", LIST(FIELD_LIST, vip_vm, open), 0, LIMIT_OPEN_PORTS, .unit = "port", .record = &open_port_record,
-	  .text = "the connections that a tenant's VM admits if it has no security groups", .otherwise = "none",
-	  .feature = FEATURE_CLOSED_VMS },
+	  .text =
+	      "the connections that a closed VM admits. Each has the `protocol`, `ports` and `prefix` of a group's rule",
+	  .otherwise = "none", .feature = FEATURE_CLOSED_VMS },
 };
 const struct record vip_vm_record = { "a VM", RECORD(vip_vm_fields) };
 
