@@ -109,6 +109,13 @@ class Addresses(ApiTest):
             self.assertEqual(placer.get(f"/v1/addresses/{address}/attachment")["host"], "host2")
         self.assertEqual(lab.checksum_of(download), lab.big_checksum())
 
+    def test_a_tenant_closes_its_open_vms(self):
+        self.create(tenant="test", firewall="open")
+        self.assertEqual(self.viewer.get(ADDRESS)["firewall"], "open")
+        self.viewer.post("/v1/tenants/test/close", expect=403)
+        self.assertEqual(self.tenant().post("/v1/tenants/test/close")["result"], "closed")
+        self.assertEqual(self.viewer.get(ADDRESS)["firewall"], "closed")
+
     def test_policies_are_checked_and_concurrent_writers_lose_nothing(self):
         self.lab.anantactl("group", "apply", "-f", "-", stdin=json.dumps({"group": "spare", "tenant": "test", "rules": []}))
         self.addCleanup(self.lab.anantactl, "group", "delete", "test/spare")
