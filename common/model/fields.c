@@ -231,6 +231,19 @@ const struct record endpoint_record = { "an endpoint", RECORD(endpoint_fields), 
 
 // ---- the whole address ----
 
+static const struct field open_port_fields[] = {
+	{ "protocol", .type = FIELD_WORD, AS("protocol", open_port, traffic.protocol), .words = traffic_protocols,
+	  .standard = TRAFFIC_ANY, .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"",
+	  .text = "as in a rule of a security group", .if_null = "every protocol is open" },
+	{ "ports", .type = FIELD_RANGE, AS("first_port", open_port, traffic.first_port), 1, UINT16_MAX, 0, "port",
+	  "\"5000-5999\"", "for `tcp` and `udp`: the port or port range", .otherwise = "all",
+	  .if_null = "every port is open" },
+	{ .type = FIELD_NUMBER, AS("last_port", open_port, traffic.last_port) },
+	{ "prefix", .type = FIELD_PREFIX, AS("prefix", open_port, traffic.peers), .example = "\"192.0.2.0/24\"",
+	  .text = "the clients. Without it, anybody may connect", .if_null = "anybody may connect" },
+};
+const struct record open_port_record = { "an open port", RECORD(open_port_fields) };
+
 static const struct field vip_vm_fields[] = {
 	{ "dip", .type = FIELD_ADDR, AT(vip_vm, dip), .is_required = true, .example = "\"10.1.1.11\"",
 	  .text = "the VM's address, of the VIP's family" },
@@ -250,6 +263,10 @@ static const struct field vip_vm_fields[] = {
 	  .record = &prefix_record, .example = "[\"192.0.2.66/32\"]",
 	  .text = "like an endpoint's `deny`, but it also filters replies to the VM's own connections",
 	  .if_null = none_denied },
+	{ "open", LIST(FIELD_LIST, vip_vm, open), 0, LIMIT_OPEN_PORTS, .unit = "port", .record = &open_port_record,
+	  .text =
+	      "the connections that a closed VM admits. Each has the `protocol`, `ports` and `prefix` of a group's rule",
+	  .otherwise = "none", .feature = FEATURE_CLOSED_VMS },
 };
 const struct record vip_vm_record = { "a VM", RECORD(vip_vm_fields) };
 
