@@ -159,7 +159,7 @@ ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send
             known_burst_send_whole syn_burst_deliver syn_burst_prefetch_items syn_burst_prefetch_slots syn_burst_send
             snat_choose snat_guess_hash snat_has_port snat_take_answer
-            walls_check_routed walls_is_infrastructure walls_is_open walls_evaluate_in walls_evaluate_out walls_need_flow walls_need_only_list)
+            walls_check_routed walls_is_blocked walls_is_infrastructure walls_is_open walls_evaluate_in walls_evaluate_out walls_need_flow walls_need_only_list)
 ananta_library(agent_dpdk SOURCES
   dpdk/captured.c
   dpdk/data_plane.c

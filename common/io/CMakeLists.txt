@@ -21,6 +21,7 @@ ananta_library(io SOURCES
   node/membership_socket.c
   node/node_config.c
   node/node_troubles.c
+  node/other_addresses.c
   node/readiness.c
   node/reload.c
   node/state_saver.c

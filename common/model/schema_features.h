@@ -21,7 +21,12 @@ enum feature_gate {
 	X(CLOSED_VMS, SCHEMA_CLOSED_VMS, SCHEMA_CLOSED_VMS, RAISES, "closed VMs and `vm.open`", \
 	  "firewall: all programs must support closed VMs and the open ports of floating IPs") \
 	X(GRACEFUL_RESTART, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, "`hosts.graceful_restart`", \
-	  "hosts.graceful_restart: all programs must support it")
+	  "hosts.graceful_restart: all programs must support it") \
+	X(OPERATOR_RULES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
+	  "`walls.blocked`, `walls.exempt` and `walls.other_addresses=closed`", \
+	  "walls: all programs must support blocked services and the nodes' other addresses") \
+	X(OTHER_ADDRESSES, SCHEMA_EXPLICIT, 0, RAISES, "`walls.other_addresses`", \
+	  "walls.other_addresses: all managers must support it")
 
 #define FEATURE_ID(id, ...) FEATURE_##id,
 enum feature {

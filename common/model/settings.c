@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/fields.h"
 #include "common/model/limits.h"
 
@@ -102,6 +103,24 @@ static int validate_open(const struct cluster_settings *s, struct error *err)
 	return 0;
 }
 
+// An entry that names nothing would match every connection of every VM, which is most likely a slip.
+static int validate_rule(const char *field, uint32_t i, const struct traffic *t, bool has_tenant, struct error *err)
+{
+	if (!has_tenant && !t->peers.is_set && t->protocol == TRAFFIC_ANY && t->first_port == 0)
+		return error_set(err, ERR_INVALID, "%s[%u]: would match every connection; name a protocol or a prefix", field,
+		                 i);
+	return traffic_validate(t, err) == 0 ? 0 : error_prefix(err, "%s[%u].", field, i);
+}
+
+static int validate_blocked(const struct cluster_settings *s, struct error *err)
+{
+	for (uint32_t i = 0; i < s->n_blocked; i++)
+		TRY(validate_rule("walls.blocked", i, &s->blocked[i].traffic, false, err));
+	for (uint32_t i = 0; i < s->n_exempt; i++)
+		TRY(validate_rule("walls.exempt", i, &s->exempt[i].traffic, s->exempt[i].tenant[0] != '\0', err));
+	return 0;
+}
+
 const struct ip_prefix *cluster_settings_network_prefix(const struct cluster_settings *s, const struct ip_addr *addr)
 {
 	for (uint32_t i = 0; i < s->n_network_prefixes; i++)
@@ -165,6 +184,8 @@ int cluster_settings_validate(struct cluster_settings *s, struct error *err)
 		code = validate_resolvers(s, err);
 	if (code == 0)
 		code = validate_locators(s, err);
+	if (code == 0)
+		code = validate_blocked(s, err);
 	return code != 0 ? code : validate_open(s, err);
 }
 

@@ -15,6 +15,8 @@
 #define LIMIT_HOST_PREFIXES 8
 #define LIMIT_NETWORK_PREFIXES 8
 #define LIMIT_OPEN_SERVICES 12
+#define LIMIT_BLOCKED_SERVICES 12
+#define LIMIT_EXEMPTIONS 16 // each one adds 88 bytes to every struct change
 #define LIMIT_RESOLVERS 4 // at most two of each family
 #define DNS_PORT 53
 #define HOST_PREFIX_BITS_MIN 8
@@ -27,6 +29,12 @@ enum restart_setting { RESTART_DEFAULT, RESTART_ON, RESTART_OFF }; // common/mod
 enum summaries_setting { SUMMARIES_DEFAULT, SUMMARIES_ON, SUMMARIES_OFF }; // manager/core/state/event_storm.h
 
 struct open_service {
+	struct traffic traffic;
+};
+
+// Connections that VMs may begin in spite of `walls.blocked`.
+struct exemption {
+	char tenant[NAME_BYTES]; // "": all VMs
 	struct traffic traffic;
 };
 
@@ -55,11 +63,16 @@ struct cluster_settings {
 	uint32_t keys_rotate_s; // in which the cluster's keys are replaced by themselves; 0: never
 	uint8_t infrastructure; // enum wall_setting
 	uint8_t dip_access; // likewise
-	uint8_t link_local; // likewise, but the default is open in every cluster
+	uint8_t link_local; // likewise, but store_new_wall_is_closed says what holds
+	uint8_t other_addresses; // as link_local
 	uint32_t n_closed;
 	struct ip_prefix closed[LIMIT_CLOSED_PREFIXES]; // sorted
 	uint32_t n_open;
 	struct open_service open[LIMIT_OPEN_SERVICES];
+	uint32_t n_blocked;
+	struct open_service blocked[LIMIT_BLOCKED_SERVICES]; // no VM may begin such connections
+	uint32_t n_exempt;
+	struct exemption exempt[LIMIT_EXEMPTIONS];
 	uint64_t egress_pps; // 0: no limit
 	uint64_t egress_bps;
 	uint32_t dhcp_renew_s; // 0: the default

@@ -86,6 +86,7 @@
 	X(VM_MISSED, "vm_missed", "the agent did not read the backend's frames in time") \
 	X(VM_MTU, "vm_mtu", "the packet exceeds the MTU of the backend's interface") \
 	X(INFRASTRUCTURE, "infrastructure", "VMs may not connect to managers, muxes, hosts or routers") \
+	X(BLOCKED, "blocked", "the operator blocks such connections, and no security group can allow them") \
 	X(GROUP_IN, "group_in", "no rule of the backend's security groups lets this connection in") \
 	X(VM_CLOSED, "vm_closed", "by default, a tenant's VM admits only its own tenant and the ports that its VIPs publish") \
 	X(GROUP_OUT, "group_out", "no rule of the backend's security groups lets this connection out") \

@@ -85,6 +85,10 @@ static bool set_walls(struct agent_fixture *f, const char *words)
 	} else if (sscanf(words, "open %255[^\n]", rest) == 1) {
 		c.settings.open[c.settings.n_open++].traffic = test_rule(rest).traffic;
 		fixture_change(f, c);
+	} else if (sscanf(words, "block %255[^\n]", rest) == 1) {
+		fixture_change(f, test_put_blocked(&c.settings, rest));
+	} else if (sscanf(words, "exempt %63s %255[^\n]", first, rest) == 2) {
+		fixture_change(f, test_put_exempt(&c.settings, first, rest));
 	} else if (sscanf(words, "group %63s %63s %255[^\n]", first, second, rest) >= 2) {
 		fixture_change(f, test_put_group(first, second, rest));
 	} else if (sscanf(words, "dip %63s %63s %255[^\n]", first, second, rest) >= 2) {

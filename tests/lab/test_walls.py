@@ -166,6 +166,37 @@ class Walls(LabTest):
         self.lab.apply_settings(walls={"infrastructure": "open"})
         self.assert_reaches(DB, [HOST2], ALL_WAYS)
 
+    def test_the_operator_blocks_a_port_for_all_tenants_but_one_and_a_login_nic_is_closed(self):
+        self.serve(DB)
+        for vm in (WEB, STRANGER):
+            self.set_vm(vm, "--tenant", "mail")
+        rule = {"protocol": "tcp", "ports": f"{PORT}-{PORT + 1}"}
+        self.lab.apply_settings(walls={"blocked": [rule], "exempt": [{"tenant": "mail", **rule}]})
+        self.assert_reaches(STRANGER, dips(DB), ALL_WAYS)
+        self.assert_reaches(NEIGHBOUR, dips(DB), [way for way in ALL_WAYS if way != "tcp"])
+        self.assertIn("blocked", {row["reason"] for row in self.lab.ask("dip", "show", dip(NEIGHBOUR))["refused"]})
+        self.assertEqual(self.lab.ask("explain", dip(NEIGHBOUR), f"{self.client}:{PORT}")["reason"], "blocked")
+        self.assertIn("walls.exempt", self.lab.anantactl("explain", dip(NEIGHBOUR), f"{self.client}:{PORT}").stdout)
+
+        arrived = self.start_sending(dip(DB))
+        before = self.lab.counters("host", "host2")["drop_blocked"]
+        self.lab.anantactl("dip", "set", dip(WEB), "--tenant", "shop", "--wait")
+        first = eventually(lambda: (n := self.lab.counters("host", "host2")["drop_blocked"]) > before and n, "the connection is refused")
+        n_arrived = arrived.packets()
+        eventually(lambda: self.lab.counters("host", "host2")["drop_blocked"] > first, "the sender tries again")
+        self.assertEqual(arrived.packets(), n_arrived)
+
+        def is_closed(address):
+            return self.lab.ask("explain", dip(DB), f"{address}:22").get("reason") == "infrastructure"
+
+        self.assertTrue(is_closed("169.254.77.7"))
+        for node, login in (("host2", "172.30.0.2"), ("mux1", "172.30.0.3")):
+            self.assertFalse(is_closed(login))
+            self.lab.exec(node, "sh", "-c", f"ip link add login type veth peer name login-peer && ip address add {login}/24 dev login")
+            eventually(lambda: is_closed(login), "the new address is closed")
+            self.lab.exec(node, "ip", "link", "delete", "login")
+            eventually(lambda: not is_closed(login), "the address is open again")
+
     def test_a_vm_sends_no_more_than_its_limit(self):
         limit = 200
         self.set_vm(WEB, "--egress-pps", limit)

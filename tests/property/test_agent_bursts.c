@@ -52,6 +52,8 @@ static void put_up_walls(struct agent_fixture *f)
 	limited.policy->egress_pps = 50;
 	fixture_close_walls(f);
 	fixture_change(f, test_put_group("shop", "web", "in tcp from anywhere, out udp to anywhere"));
+	fixture_change(f, test_put_blocked(&f->store.settings, "out udp 1-1023 to anywhere"));
+	fixture_change(f, test_put_blocked(&f->store.settings, "out tcp 80-443 to anywhere"));
 	fixture_change(f, limited);
 	fixture_change(f, test_put_policy(fixture_ip6("10.1.1.11"), "shop", "web"));
 }

@@ -103,7 +103,9 @@ static bool wants_host(const struct agent *a, const struct node_info *host)
 	for (uint32_t i = 0; i < s->dips.n; i++)
 		if (dip_info_involves(store_dip(s, i), a->host) && dip_info_involves(store_dip(s, i), host->name))
 			return true;
-	return !settings_cover_host(&s->settings, host) || strcmp(host->name, a->host) == 0;
+	const bool has_open_login =
+		host->n_other_addresses > 0 && s->settings.other_addresses == WALL_CLOSED && s->settings.n_closed == 0;
+	return !settings_cover_host(&s->settings, host) || has_open_login || strcmp(host->name, a->host) == 0;
 }
 
 static bool wants_via(const struct agent *a, const struct dip_info *dip)
@@ -196,6 +198,9 @@ static struct change any_settings(void)
 		s->host_prefixes[s->n_host_prefixes++] = (struct ip_prefix){ addr_of("10.0.0.0"), 24 };
 	if (pick(4) == 0)
 		s->host_prefixes[s->n_host_prefixes++] = (struct ip_prefix){ addr_of("10.128.0.0"), 26 };
+	s->other_addresses = pick(4) > 0 ? WALL_CLOSED : WALL_OPEN;
+	if (pick(2) == 0)
+		s->closed[s->n_closed++] = (struct ip_prefix){ addr_of("172.30.0.0"), 16 };
 	if (pick(4) > 0)
 		s->no_snat[s->n_no_snat++] = (struct ip_prefix){ addr_of("fd00:2::"), 64 };
 	if (pick(4) > 0)
@@ -209,6 +214,8 @@ static struct change any_host(void)
 	struct change c = test_put_node(OBJECT_HOST, hosts[i], pick(4) > 0 ? "10.0.0.20" : "10.0.1.20");
 	c.node.addr.bytes[15] += (uint8_t)i;
 	c.node.routes_follow = pick(2) == 0;
+	if (pick(4) == 0)
+		c.node.other_addresses[c.node.n_other_addresses++] = (struct ip_prefix){ addr_of("172.30.0.5"), 32 };
 	if (pick(4) == 0) {
 		c.node.outside = (struct outside){ .addrs = { addr_of("198.51.100.20") }, .n_ports = OUTSIDE_PORTS_MAX };
 		c.node.outside.addrs[0].bytes[15] += (uint8_t)i;

@@ -16,8 +16,8 @@ static unsigned seed;
 static const char *const tenants[] = { "shop", "other" };
 static const char *const names[] = { "a", "b", "c", "d" };
 static const char *const dips[] = { "10.1.1.11", "10.1.1.12", "10.1.2.11", "10.1.2.12", "10.1.3.11" }; // two are local
-static const char *const others[] = { "10.0.0.31",    "10.0.0.22", "10.0.0.23",
-	                                  "198.51.100.7", "1.0.0.0",   "223.255.255.255" };
+static const char *const others[] = { "10.0.0.31", "10.0.0.22",       "10.0.0.23",   "198.51.100.7",
+	                                  "1.0.0.0",   "223.255.255.255", "169.254.77.7" };
 static const uint16_t ports[] = { 1, 22, 255, 256, 5353, 8079, 8080, 8080, 65535 };
 
 static unsigned pick(size_t n)
@@ -96,9 +96,24 @@ static bool is_closed(const struct question *q)
 		is = is || holds(&s->closed[i], &q->remote);
 	for (uint32_t i = 0; i < s->n_host_prefixes; i++)
 		is = is || holds(&s->host_prefixes[i], &q->remote);
+	const struct ip_prefix link_local = cluster_settings_link_local();
+	is = (is && s->infrastructure == WALL_CLOSED) || holds(&link_local, &q->remote);
 	for (uint32_t i = 0; i < s->n_open; i++)
 		is = is && !matches(&s->open[i].traffic, q);
-	return is && s->infrastructure == WALL_CLOSED;
+	return is;
+}
+
+static bool is_blocked(const struct question *q)
+{
+	const struct cluster_settings *s = &f.store.settings;
+	const struct dip_policy *own = store_lookup_policy(&f.store, &q->dip);
+	bool is = false;
+	for (uint32_t i = 0; i < s->n_blocked; i++)
+		is = is || matches(&s->blocked[i].traffic, q);
+	for (const struct exemption *x = s->exempt; x < s->exempt + s->n_exempt; x++)
+		if (x->tenant[0] == '\0' || (own != nullptr && strcmp(own->tenant, x->tenant) == 0))
+			is = is && !matches(&x->traffic, q);
+	return is;
 }
 
 static bool is_of(const struct ip_addr *addr, const char *tenant)
@@ -127,6 +142,8 @@ static bool lists_allow(const struct question *q, uint32_t *ret_n_endpoints)
 
 static enum drop_reason judge_naively(const struct question *q, uint32_t *ret_n_endpoints)
 {
+	if (q->direction == RULE_OUT && !is_closed(q) && is_blocked(q))
+		return DROP_BLOCKED;
 	if (q->direction == RULE_OUT)
 		return is_closed(q) ? DROP_INFRASTRUCTURE : groups_allow(q) ? DROP_NONE : DROP_GROUP_OUT;
 	if (!lists_allow(q, ret_n_endpoints))
@@ -197,6 +214,13 @@ static struct change any_settings(void)
 		c.settings.host_prefixes[c.settings.n_host_prefixes++] = any_prefix(pick(2) == 0);
 	for (unsigned n = pick(4); n > 0; n--)
 		c.settings.open[c.settings.n_open++].traffic = any_traffic(true);
+	for (unsigned n = pick(3); n > 0; n--)
+		c.settings.blocked[c.settings.n_blocked++].traffic = any_traffic(pick(2) == 0);
+	for (unsigned n = pick(4); n > 0; n--) {
+		struct exemption *x = &c.settings.exempt[c.settings.n_exempt++];
+		text_copy(x->tenant, sizeof x->tenant, pick(4) == 0 ? "" : ANY_OF(tenants));
+		x->traffic = any_traffic(pick(4) == 0);
+	}
 	return c;
 }
 
@@ -287,6 +311,7 @@ START_TEST(compiled_walls_say_what_the_rules_say)
 	char name[16];
 	seed = test_seed();
 	fixture_init(&f, 16);
+	f.store.cluster.began_fully_closed = true;
 	fixture_add_ip6(&f);
 	for (unsigned step = 0; step < 1000; step++) {
 		follow(any_change());
@@ -298,6 +323,7 @@ START_TEST(compiled_walls_say_what_the_rules_say)
 	}
 	ck_assert(seen[DROP_NONE] > 1000 && seen[DROP_GROUP_IN] > 1000 && seen[DROP_GROUP_OUT] > 1000);
 	ck_assert(seen[DROP_INFRASTRUCTURE] > 1000 && seen[DROP_ACCESS_DENIED] > 100 && seen[DROP_VM_CLOSED] > 1000);
+	ck_assert_uint_gt(seen[DROP_BLOCKED], 1000);
 	fixture_fini(&f);
 }
 END_TEST
@@ -311,6 +337,7 @@ START_TEST(walls_that_find_no_memory_leave_nothing_behind)
 	fixture_add_access(&f, "203.0.113.10", 80, "192.0.2.0/24", true);
 	fixture_change(&f, test_put_group("shop", "a", "in tcp 80 from group a, out udp to 10.0.0.0/8"));
 	fixture_change(&f, test_put_policy("10.1.1.11", "shop", "a"));
+	fixture_change(&f, test_put_blocked(&f.store.settings, "out tcp 25 to anywhere"));
 	const struct walls_source source = {
 		.store = &f.store, .host = f.host, .dips = f.config->own.list, .n_dips = f.config->own.n, .handles = f.handles
 	};

@@ -26,7 +26,7 @@ ANSWERED = ("log", "snapshot", "backup")
 SETTLE_S = 30
 # The site of 0.1.0 has set none of these, so it inherits them from that release.
 INHERITED = {"0.1.0": {"walls.infrastructure": "open", "walls.dips": "open", "security.ownership": "open", "security.ip6_hash": "plain",
-                       "mux.spread": "off", "hosts.graceful_restart": "off"}}
+                       "walls.link_local": "open", "walls.other_addresses": "open", "mux.spread": "off", "hosts.graceful_restart": "off"}}
 
 
 def of_nobody(member):

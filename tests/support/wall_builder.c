@@ -89,6 +89,22 @@ void test_add_open(struct vip_config *vip, const char *rule)
 	vip->vm.open[vip->vm.n_open++].traffic = test_rule(rule).traffic;
 }
 
+struct change test_put_blocked(const struct cluster_settings *settings, const char *rule)
+{
+	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = *settings };
+	c.settings.blocked[c.settings.n_blocked++].traffic = test_rule(rule).traffic;
+	return c;
+}
+
+struct change test_put_exempt(const struct cluster_settings *settings, const char *tenant, const char *rule)
+{
+	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = *settings };
+	struct exemption *x = &c.settings.exempt[c.settings.n_exempt++];
+	text_copy(x->tenant, sizeof x->tenant, tenant);
+	x->traffic = test_rule(rule).traffic;
+	return c;
+}
+
 void test_add_access(struct endpoint *e, const char *prefix, bool allows)
 {
 	struct access_rule rule = { .allows = allows };

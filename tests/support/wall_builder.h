@@ -19,5 +19,11 @@ struct change test_put_closed(const char *dip, const char *tenant);
 // Lets a floating IP open the connections of a rule, such as "in tcp 22 from anywhere".
 void test_add_open(struct vip_config *vip, const char *rule);
 
+// Returns the settings with one more entry in walls.blocked, such as "out tcp 25 to anywhere".
+struct change test_put_blocked(const struct cluster_settings *settings, const char *rule);
+
+// Returns the settings with one more entry in walls.exempt. `tenant` is "" for all VMs.
+struct change test_put_exempt(const struct cluster_settings *settings, const char *tenant, const char *rule);
+
 // Appends to the endpoint's access lists.
 void test_add_access(struct endpoint *e, const char *prefix, bool allows);

@@ -147,7 +147,9 @@ static struct netlink_notice read_notice(const struct nlmsghdr *nlh)
 		n.is_of_link = type == RTM_NEWLINK;
 		n.kind = type == RTM_DELLINK || (!is_new && (link->ifi_flags & IFF_UP) == 0) ? NOTICE_LINK_DOWN : NOTICE_OTHER;
 	} else if (type == RTM_NEWADDR || type == RTM_DELADDR) {
-		n.link_index = ((const struct ifaddrmsg *)mnl_nlmsg_get_payload(nlh))->ifa_index;
+		const struct ifaddrmsg *address = mnl_nlmsg_get_payload(nlh);
+		n.link_index = address->ifa_index;
+		n.is_of_address = address->ifa_scope < RT_SCOPE_LINK;
 		n.kind = type == RTM_DELADDR ? NOTICE_ADDR_GONE : NOTICE_OTHER;
 	} else if (type == RTM_NEWROUTE || type == RTM_DELROUTE) {
 		struct netlink_route route = { 0 };

@@ -146,6 +146,7 @@ struct netlink_notice {
 	uint32_t link_index;
 	uint32_t table; // 0: it is not about a route
 	bool is_of_link; // the link is new, or has changed
+	bool is_of_address; // an address has come, changed or gone, and its scope is wider than the link
 };
 
 uint32_t netlink_port(const struct netlink *nl);

@@ -38,6 +38,7 @@ struct kernel_watch {
 	bool routes_need_check;
 	bool uplink_needs_check;
 	bool link_locals_need_check;
+	bool addresses_need_check;
 	uint64_t n_repairs;
 	struct repair_pace pace;
 	struct pass pass;
@@ -142,6 +143,9 @@ static bool check_slice(struct kernel_watch *w)
 	if (w->link_locals_need_check && link_local_collides())
 		(void)raise(SIGTERM);
 	w->link_locals_need_check = false;
+	if (w->addresses_need_check)
+		w->parts.on_addresses(w->parts.user);
+	w->addresses_need_check = false;
 	if (w->uplink_needs_check)
 		check_shared_uplink(w);
 	if (w->routes_need_check)
@@ -245,6 +249,10 @@ static void on_notice(const struct netlink_notice *n, void *user)
 	const bool is_others = kernel_claims_lookup(n->link_index) == nullptr && n->link_index != w->machine_index;
 	if (is_others && (n->table == 0 || n->table == NETLINK_TABLE_MAIN) && link_local_may_collide()) {
 		w->link_locals_need_check = true;
+		schedule_pass(w);
+	}
+	if (w->parts.on_addresses != nullptr && (n->is_of_address || n->kind == NOTICE_OVERFLOW)) {
+		w->addresses_need_check = true;
 		schedule_pass(w);
 	}
 	if (w->parts.shared_uplink != nullptr && w->parts.guard_link != nullptr && n->is_of_link)

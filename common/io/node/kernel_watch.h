@@ -18,6 +18,7 @@ struct kernel_watch_parts { // borrowed
 	struct node_troubles *troubles;
 	struct watched_routes *routes; // NULL: the node announces nothing
 	int (*restore_routes)(void *user, struct error *err);
+	void (*on_addresses)(void *user); // the machine's addresses may have changed; may be NULL
 	void *user;
 	void (*on_notice)(const struct netlink_notice *n, void *listener); // gets every notification; may be NULL
 	void *listener;

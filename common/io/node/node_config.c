@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "common/io/node/other_addresses.h"
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
 #include "common/model/shared_names.h"
@@ -575,6 +576,7 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	config.subscribe.node.guards_private_vips = role == ROLE_MUX;
 	config.subscribe.sends_max_ttl = role == ROLE_MUX && c->uplink_is_shared && c->n_encap_sources == 0;
 	config.subscribe.node.segment_mac = c->segment_mac;
+	other_addresses_read(c->tap, &config.subscribe.node);
 	const enum identity_role identity = role == ROLE_MUX ? IDENTITY_MUX : IDENTITY_AGENT;
 	has_work |= has_joined; // `join` may need the tap to get the first certificate
 	int code = has_work ? credentials_expect(c->tls_dir, identity, c->name, &config.credentials, err)
@@ -589,6 +591,13 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	code = manager_link_create(loop, &config, ret_link, err);
 	credentials_unref(config.credentials);
 	return code;
+}
+
+void node_config_report_addresses(const struct node_config *c, struct manager_link *link)
+{
+	struct node_info node = node_config_info(c);
+	if (link != nullptr && other_addresses_read(c->tap, &node))
+		manager_link_set_other_addresses(link, node.other_addresses, node.n_other_addresses);
 }
 
 bool node_config_has_eal_arg(const struct node_config *node, const char *prefix)

@@ -142,6 +142,9 @@ NODISCARD int node_config_subscribe(const struct node_config *c, enum node_role 
                                     const struct manager_link_handler *handler, void *user, bool has_work,
                                     struct manager_link **ret_link, struct error *err);
 
+// Reads the machine's other addresses again, and reports them if they have changed. `link` may be NULL.
+void node_config_report_addresses(const struct node_config *c, struct manager_link *link);
+
 // Of an interface that the program makes: the name must be possible, and neither that of the uplink nor that of the tap.
 void node_config_check_made(const struct node_config *c, struct json_reader *r, const char *field, const char *name);
 

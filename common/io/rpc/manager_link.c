@@ -184,6 +184,8 @@ static void on_update(struct manager_link *l, struct message *m)
 	l->has_had_leader = true;
 	l->offers_status = m->wants_status_links;
 	l->history = m->history;
+	if (l->site_schema != 0 && l->site_schema < SCHEMA_EXPLICIT && m->schema >= SCHEMA_EXPLICIT)
+		l->must_register_again = l->config.subscribe.node.n_other_addresses > 0;
 	l->site_schema = m->schema;
 	l->ping_ms = m->ping_ms;
 	link_on_update_part(l, &m->update);

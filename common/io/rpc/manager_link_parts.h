@@ -66,6 +66,7 @@ struct manager_link {
 	uint32_t n_unanswered; // managers in a row of which no word came
 	bool has_networks;
 	uint32_t site_schema;
+	bool must_register_again; // the leader has omitted the other addresses of the node, and would take them now
 	uint64_t n_received_bytes;
 	uint32_t n_sought; // managers that were asked for a leader alone; since one has led
 	uint64_t asked_ms; // for SNAT ports, last; 0: never

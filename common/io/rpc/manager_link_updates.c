@@ -86,7 +86,10 @@ static void end_update(struct manager_link *l, int code)
 		                   .ack = { .version = version, .lease_version = lease_version } };
 	(void)conn_send(l->conn, &ack);
 	link_report_status(l, false);
-	link_send_pending(l);
+	if (l->must_register_again)
+		conn_close(l->conn);
+	else
+		link_send_pending(l);
 }
 
 static void finish_update(struct manager_link *l)
@@ -219,6 +222,7 @@ void link_on_update_part(struct manager_link *l, struct update *part)
 void link_subscribe(struct manager_link *l)
 {
 	l->is_subscribed = true;
+	l->must_register_again = false;
 	l->told_term = l->fencing_token.term;
 	if (l->config.handler.on_subscribe != nullptr)
 		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);
@@ -228,6 +232,16 @@ void link_subscribe(struct manager_link *l)
 	                                            .schema = SCHEMA_KNOWN,
 	                                            .fencing_token = l->fencing_token,
 	                                            .subscribe = l->config.subscribe });
+}
+
+void manager_link_set_other_addresses(struct manager_link *link, const struct ip_prefix *addresses, uint32_t n)
+{
+	struct node_info *node = &link->config.subscribe.node;
+	const struct node_info before = *node;
+	node->n_other_addresses = n;
+	memcpy(node->other_addresses, addresses, n * sizeof *addresses);
+	if (link->is_subscribed && !node_info_equal(node, &before))
+		conn_close(link->conn);
 }
 
 void manager_link_hold(struct manager_link *link)

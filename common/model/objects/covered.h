@@ -49,6 +49,19 @@ static inline bool settings_cover_host(const struct cluster_settings *s, const s
 	       (ip_addr_is_unspecified(&host->addr6) || settings_have_host_address(s, &host->addr6));
 }
 
+// Returns true if settings_cover_host holds, and the prefixes also close each of the host's other addresses that must
+// be closed.
+static inline bool store_covers_host(const struct store *store, const struct node_info *host)
+{
+	const struct cluster_settings *s = &store->settings;
+	for (uint32_t i = 0; store_new_wall_is_closed(store, s->other_addresses) && i < host->n_other_addresses; i++) {
+		const struct ip_addr *addr = &host->other_addresses[i].addr;
+		if (!settings_have_host_address(s, addr) && !ip_prefixes_contain(s->closed, s->n_closed, addr))
+			return false;
+	}
+	return settings_cover_host(s, host);
+}
+
 // Returns true if only the agents that encapsulate packets for the DIP need its via. For that, `snat.never` must hold
 // the via. If it does not hold the DIP too, hosts that translate get the bare address. An address within
 // `hosts.prefixes` still goes to all agents, since the prefixes vouch for each address that an agent does not know.

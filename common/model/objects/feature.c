@@ -15,8 +15,14 @@ bool feature_is_used(enum feature f, const struct change *c)
 		return dip_policy_is_closed(c->policy);
 	if (f == FEATURE_CLOSED_VMS)
 		return c->key.kind == OBJECT_VIP && c->vip->vm.n_open > 0;
-	return f == FEATURE_GRACEFUL_RESTART && c->key.kind == OBJECT_SETTINGS &&
-	       c->settings.graceful_restart != RESTART_DEFAULT;
+	if (c->key.kind != OBJECT_SETTINGS)
+		return false;
+	const struct cluster_settings *s = &c->settings;
+	if (f == FEATURE_OPERATOR_RULES)
+		return s->n_blocked > 0 || s->n_exempt > 0 || s->other_addresses == WALL_CLOSED;
+	if (f == FEATURE_OTHER_ADDRESSES)
+		return s->other_addresses != WALL_DEFAULT;
+	return f == FEATURE_GRACEFUL_RESTART && s->graceful_restart != RESTART_DEFAULT;
 }
 
 int feature_check(enum feature f, const struct change *c, uint32_t schema, struct error *err)

@@ -13,6 +13,7 @@ bool store_has_graceful_restart(const struct store *s)
 struct inherited inherited_of(const struct store *s)
 {
 	return (struct inherited){ .has_open_walls = !s->cluster.began_closed,
+		                       .has_open_addresses = !s->cluster.began_fully_closed,
 		                       .is_unowned = !s->cluster.began_owned,
 		                       .lacks_spreading = !replay_has(s, BEHAVIOUR_SPREADING),
 		                       .lacks_graceful_restart = !replay_has(s, BEHAVIOUR_GRACEFUL_RESTART) };
@@ -24,6 +25,10 @@ void inherited_apply(struct inherited inherited, struct cluster_settings *settin
 		settings->infrastructure = WALL_OPEN;
 	if (inherited.has_open_walls && settings->dip_access == WALL_DEFAULT)
 		settings->dip_access = WALL_OPEN;
+	if (inherited.has_open_addresses && settings->link_local == WALL_DEFAULT)
+		settings->link_local = WALL_OPEN;
+	if (inherited.has_open_addresses && settings->other_addresses == WALL_DEFAULT)
+		settings->other_addresses = WALL_OPEN;
 	if (inherited.is_unowned && settings->ownership == OWNERSHIP_DEFAULT)
 		settings->ownership = OWNERSHIP_OPEN;
 	if (inherited.is_unowned && settings->ip6_hash == HASH6_DEFAULT)
@@ -51,6 +56,9 @@ bool inherited_is_lost(const struct cluster_settings *before, const struct clust
 {
 	return (before->infrastructure == WALL_OPEN && after->infrastructure == WALL_DEFAULT) ||
 	       (before->dip_access == WALL_OPEN && after->dip_access == WALL_DEFAULT) ||
+	       (before->link_local == WALL_OPEN && after->link_local == WALL_DEFAULT) ||
+	       (before->other_addresses == WALL_OPEN && after->other_addresses == WALL_DEFAULT) ||
+	       (before->n_blocked > 0 && after->n_blocked == 0) ||
 	       (before->ownership == OWNERSHIP_OPEN && after->ownership == OWNERSHIP_DEFAULT) ||
 	       (before->ip6_hash == HASH6_PLAIN && after->ip6_hash == HASH6_DEFAULT) ||
 	       (before->spread == SPREAD_OFF && after->spread == SPREAD_DEFAULT) ||
@@ -62,6 +70,7 @@ void inherited_begin(struct cluster_info *cluster)
 {
 	cluster->began_closed = true;
 	cluster->began_owned = true;
+	cluster->began_fully_closed = true;
 	cluster->began_with = RELEASE_0_7_0;
 	cluster->behaves_as = RELEASE_0_7_0;
 }

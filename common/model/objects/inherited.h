@@ -7,11 +7,12 @@
 
 #include "common/model/objects/store.h"
 
-#define INHERITED_MAX 6
+#define INHERITED_MAX 8
 
 // The settings whose `default` means something else in this site than in a new one.
 struct inherited {
 	bool has_open_walls; // walls.infrastructure and walls.dips
+	bool has_open_addresses; // walls.link_local and walls.other_addresses
 	bool is_unowned; // security.ownership is open, and security.ip6_hash plain
 	bool lacks_spreading;
 	bool lacks_graceful_restart;
@@ -28,7 +29,8 @@ void inherited_apply(struct inherited inherited, struct cluster_settings *settin
 // Lists the values that inherited_apply would add to the site's settings, such as "walls.dips=open". Returns their number.
 uint32_t store_inherited_settings(const struct store *s, char ret_assignments[INHERITED_MAX][NAME_BYTES]);
 
-// Returns true if `after` resets a value that a site can have inherited, or names a release to behave as.
+// Returns true if `after` resets a value that a site can have inherited, drops a blocked service, or names a release to
+// behave as.
 bool inherited_is_lost(const struct cluster_settings *before, const struct cluster_settings *after);
 
 // Gives a site the bits of a new one, which inherits nothing.

@@ -93,6 +93,8 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
 	{ LIST(FIELD_ARRAY, node_info, added_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record },
 	{ LIST(FIELD_ARRAY, node_info, prefixes), .most = LIMIT_LOCATOR_PREFIXES, .record = &prefix_record },
+	{ LIST(FIELD_ARRAY, node_info, other_addresses), .most = LIMIT_OTHER_ADDRESSES, .record = &prefix_record,
+	  .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(node_info) },
 };
 const struct record node_record = { "a node", RECORD(node_fields) };
@@ -218,6 +220,7 @@ static const struct field cluster_fields[] = {
 	{ NUMBER(cluster_info, hash_seed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_closed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_owned) },
+	{ .type = FIELD_FLAG, AT(cluster_info, began_fully_closed), .feature = FEATURE_IGNORABLE },
 	{ NUMBER(cluster_info, began_with) },
 	{ NUMBER(cluster_info, behaves_as) },
 	{ .type = FIELD_BLOCK, AT(cluster_info, position), .record = &log_position_record },

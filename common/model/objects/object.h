@@ -73,6 +73,7 @@ struct cluster_info {
 	// The site's inherited values (inherited.h). From SCHEMA_EXPLICIT on, they are the same in every site.
 	bool began_closed;
 	bool began_owned;
+	bool began_fully_closed; // never set below SCHEMA_EXPLICIT
 	uint8_t began_with; // enum release (common/model/objects/behaviours.h)
 	uint8_t behaves_as; // likewise
 	struct log_position position; // only nodes set it, in their own copy, so that it is saved with their state
@@ -86,6 +87,8 @@ enum host_drain {
 };
 
 const char *host_drain_name(uint32_t drain); // NULL: it is in service
+
+#define LIMIT_OTHER_ADDRESSES 16
 
 struct node_info { // a mux, or a host with its agent
 	char name[NAME_BYTES];
@@ -112,6 +115,8 @@ struct node_info { // a mux, or a host with its agent
 	struct ip_prefix added_prefixes[LIMIT_VM_PREFIXES]; // of a host, beside routes.prefixes; no agent sets them
 	uint32_t n_prefixes;
 	struct ip_prefix prefixes[LIMIT_LOCATOR_PREFIXES]; // of a host: its agent announces them by BGP
+	uint32_t n_other_addresses;
+	struct ip_prefix other_addresses[LIMIT_OTHER_ADDRESSES]; // single addresses of its machine, such as a login NIC's
 	struct unknown_fields unknown;
 };
 

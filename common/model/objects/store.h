@@ -162,6 +162,12 @@ static inline bool store_wall_is_closed(const struct store *s, uint8_t setting)
 	return setting == WALL_DEFAULT ? s->cluster.began_closed : setting != WALL_OPEN;
 }
 
+// Resolves walls.link_local or walls.other_addresses, which are open by default below SCHEMA_EXPLICIT.
+static inline bool store_new_wall_is_closed(const struct store *s, uint8_t setting)
+{
+	return setting == WALL_DEFAULT ? s->cluster.began_fully_closed : setting != WALL_OPEN;
+}
+
 // Is the DIP drained of this VIP, alone or with all others? NULL: it is not.
 const struct store_mark *store_lookup_drain(const struct store *s, const struct ip_addr *dip,
                                             const struct ip_addr *vip);

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "hostagent/core/maps/map.h"
 
@@ -78,8 +79,10 @@ int wall_peers_count_node(struct walls *w, const struct node_info *node, int by)
 {
 	if (node == nullptr || !knows_machines(w))
 		return 0;
-	const int code = count_address(w, &node->addr, by);
-	return code != 0 ? code : count_address(w, &node->addr6, by);
+	for (uint32_t i = 0; w->closes_other_addresses && i < node->n_other_addresses; i++)
+		TRY(count_address(w, &node->other_addresses[i].addr, by));
+	TRY(count_address(w, &node->addr, by));
+	return count_address(w, &node->addr6, by);
 }
 
 static int close_endpoint(struct walls *w, const char *text)
@@ -108,7 +111,7 @@ static struct ruleset *close_prefixes(struct walls *w, const struct cluster_sett
 	return ruleset_create(closed, n_closed, nullptr);
 }
 
-static int add_prefixes(struct walls *w, const struct cluster_settings *s)
+static int add_prefixes(struct walls *w, const struct cluster_settings *s, bool closes_link_local)
 {
 	struct rule open[LIMIT_OPEN_SERVICES + 2 * LIMIT_RESOLVERS] = {};
 	for (uint32_t i = 0; i < s->n_open; i++) {
@@ -130,7 +133,7 @@ static int add_prefixes(struct walls *w, const struct cluster_settings *s)
 		mark_networks(w, addr, 128);
 	}
 	w->open = ruleset_create(open, n_open, nullptr);
-	w->closed = close_prefixes(w, s, w->closes_machines, s->link_local == WALL_CLOSED);
+	w->closed = close_prefixes(w, s, w->closes_machines, closes_link_local);
 	w->closed_to_members = w->has_members ? close_prefixes(w, s, true, true) : nullptr;
 	if (w->open == nullptr || w->closed == nullptr || (w->has_members && w->closed_to_members == nullptr))
 		return ERR_NO_MEMORY;
@@ -251,8 +254,10 @@ int wall_peers_init(struct walls *w, const struct store *store, bool has_members
 	for (uint32_t i = 0; code == 0 && i < store->policies.n; i++)
 		code = wall_peers_set_policy(w, &store_policy(store, i)->dip, store_policy(store, i));
 	w->closes_machines = store_wall_is_closed(store, store->settings.infrastructure);
-	if (code == 0 && (knows_machines(w) || store->settings.link_local == WALL_CLOSED))
-		code = add_prefixes(w, &store->settings);
+	w->closes_other_addresses = store_new_wall_is_closed(store, store->settings.other_addresses);
+	const bool closes_link_local = store_new_wall_is_closed(store, store->settings.link_local);
+	if (code == 0 && (knows_machines(w) || closes_link_local))
+		code = add_prefixes(w, &store->settings, closes_link_local);
 	if (code == 0 && knows_machines(w))
 		code = close_machines(w, store);
 	return code;

@@ -130,7 +130,7 @@ bool walls_need_only_list(const struct walls *w, const struct flow_tuple *t, con
 	                           addr_ref_is_ip6(t->dip));
 }
 
-// ---- the infrastructure ----
+// ---- the infrastructure, and the operator's rules ----
 
 APART static bool matches(const struct ruleset *rules, const struct flow_tuple *t)
 {
@@ -154,11 +154,24 @@ bool walls_is_open(const struct walls *w, const struct flow_tuple *t)
 	return matches(w->open, t);
 }
 
+static inline bool is_blocked(const struct dip_wall *d, const struct flow_tuple *t)
+{
+	return d->blocked != nullptr && matches(d->blocked, t) && !matches(d->exempt, t);
+}
+
+bool walls_is_blocked(const struct walls *w, const struct flow_tuple *t)
+{
+	return is_blocked(walls_find_dip(w, t->dip), t);
+}
+
 enum drop_reason walls_evaluate_out(const struct walls *w, const struct flow_tuple *t)
 {
 	if (walls_is_infrastructure(w, t) && !walls_is_open(w, t))
 		return DROP_INFRASTRUCTURE;
-	return groups_allow(w, walls_find_dip(w, t->dip), RULE_OUT, t) ? DROP_NONE : DROP_GROUP_OUT;
+	const struct dip_wall *d = walls_find_dip(w, t->dip);
+	if (is_blocked(d, t))
+		return DROP_BLOCKED;
+	return groups_allow(w, d, RULE_OUT, t) ? DROP_NONE : DROP_GROUP_OUT;
 }
 
 enum drop_reason walls_check_routed(const struct walls *w, const struct flow_tuple *t, enum flow_direction first)
@@ -178,6 +191,8 @@ bool walls_need_flow(const struct walls *w, const struct flow_tuple *t)
 {
 	struct list_search search = search_port(t, t->vip_port);
 	const struct dip_wall *d = walls_find_dip(w, t->dip);
+	if (is_blocked(d, t))
+		return true;
 	if (find_block(d, t) != nullptr)
 		return d->rules[RULE_IN] != nullptr && !d->is_closed;
 	if (d->to_vm != nullptr && walls_is_open(w, t)) // only the flow lets the answers into the network

@@ -1,6 +1,7 @@
 // Which connections the VMs of one host may have. It knows no packets; path/filter/ asks it.
 //
 //   a VM begins one      the infrastructure, unless the service is open  -> DROP_INFRASTRUCTURE
+//                        the operator's rules, unless the DIP is exempt  -> DROP_BLOCKED
 //                        the DIP's security groups                       -> DROP_GROUP_OUT
 //   one comes to a VM    the access lists of the endpoint; to the DIP    -> DROP_ACCESS_DENIED
 //                        itself, those of all endpoints on that port,
@@ -46,6 +47,8 @@ struct dip_wall {
 	uint64_t tenant; // a seeded hash of the name; 0: none
 	const struct prefix_swap *to_vm; // of its network, which the snapshot owns and sets; NULL: it is no member
 	struct ruleset *rules[RULE_DIRECTIONS]; // NULL: every connection may begin
+	struct ruleset *blocked; // of walls.blocked; NULL: there are no such rules, or the DIP is a server's own
+	struct ruleset *exempt; // the entries of walls.exempt for its tenant; set with `blocked`
 	uint32_t n_tallies;
 	struct group_tally **tallies;
 	uint64_t packet_price; // of its way out (allowance.h); 0: no limit
@@ -86,6 +89,7 @@ struct walls {
 	bool has_limits;
 	bool has_ranges; // among the lists
 	bool closes_machines; // managers, muxes, hosts and gateways
+	bool closes_other_addresses; // of those muxes and hosts
 	bool has_members; // so it knows those machines in any case
 	bool has_gateways;
 	bool lacks_rows; // a set of groups is new, and its members are in no group until walls_build
@@ -151,6 +155,9 @@ bool walls_need_flow(const struct walls *w, const struct flow_tuple *t);
 
 // Returns true if the remote belongs to infrastructure that is closed to the tuple's DIP.
 bool walls_is_infrastructure(const struct walls *w, const struct flow_tuple *t);
+
+// Returns true if the operator's rules forbid the tuple's DIP to begin this connection.
+bool walls_is_blocked(const struct walls *w, const struct flow_tuple *t);
 
 // Returns true if the remote is a service of `walls.open`. Call it only for walls that close something, or have
 // members.

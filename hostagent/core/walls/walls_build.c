@@ -7,6 +7,7 @@
 #include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/covered.h"
+#include "common/model/objects/machine.h"
 #include "hostagent/core/walls/wall_peers.h"
 
 struct numbered_group {
@@ -32,6 +33,8 @@ struct build {
 	struct compiled *compiled;
 	uint32_t n_floating;
 	const struct vip_vm **floating; // of the floating IPs of this host's DIPs
+	struct ruleset *blocked; // these two are the last DIP's, which the next one shares if it can
+	struct ruleset *exempt;
 };
 
 static bool is_local(const struct build *b, const struct ip_addr *dip)
@@ -219,6 +222,22 @@ static int add_implicit_group(const struct build *b, struct dip_wall *d, const s
 	return d->rules[RULE_IN] != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
+static int add_operator_rules(struct build *b, struct dip_wall *d, const char *tenant)
+{
+	const struct cluster_settings *s = &b->store->settings;
+	struct rule blocked[LIMIT_BLOCKED_SERVICES] = {};
+	struct rule exempt[LIMIT_EXEMPTIONS] = {};
+	uint32_t n_exempt = 0;
+	for (uint32_t i = 0; i < s->n_blocked; i++)
+		blocked[i] = (struct rule){ s->blocked[i].traffic, RULE_NO_GROUP };
+	for (uint32_t i = 0; i < s->n_exempt; i++)
+		if (s->exempt[i].tenant[0] == '\0' || strcmp(s->exempt[i].tenant, tenant) == 0)
+			exempt[n_exempt++] = (struct rule){ s->exempt[i].traffic, RULE_NO_GROUP };
+	d->blocked = b->blocked = ruleset_create(blocked, s->n_blocked, b->blocked);
+	d->exempt = b->exempt = ruleset_create(exempt, n_exempt, b->exempt);
+	return d->blocked != nullptr && d->exempt != nullptr ? 0 : ERR_NO_MEMORY;
+}
+
 static int add_dip(struct build *b, const struct ip_addr *dip)
 {
 	static const struct dip_policy none;
@@ -235,6 +254,8 @@ static int add_dip(struct build *b, const struct ip_addr *dip)
 	d->packet_price = pps != 0 ? allowance_price(pps) : 0;
 	d->bits_price = bps != 0 ? allowance_bits_price(bps) : 0;
 	b->walls->has_limits = b->walls->has_limits || pps != 0 || bps != 0;
+	if (b->store->settings.n_blocked > 0 && !dip_info_is_machine(store_lookup_dip(b->store, dip)))
+		TRY(add_operator_rules(b, d, policy->tenant));
 	if (policy->n_groups > 0)
 		return add_groups(b, d, policy);
 	return dip_policy_is_closed(policy) ? add_implicit_group(b, d, dip) : 0;
@@ -375,6 +396,8 @@ static void release(struct walls *w)
 	for (uint32_t i = 0; w->dips != nullptr && i <= w->dips_mask; i++) {
 		ruleset_unref(w->dips[i].rules[RULE_IN]);
 		ruleset_unref(w->dips[i].rules[RULE_OUT]);
+		ruleset_unref(w->dips[i].blocked);
+		ruleset_unref(w->dips[i].exempt);
 		memory_free(w->dips[i].tallies);
 	}
 	for (uint32_t i = 0; w->lists != nullptr && i <= w->lists_mask; i++)
@@ -412,8 +435,8 @@ static int fill(struct build *b, const struct walls_source *source, uint32_t n_l
 static bool asks_for_walls(const struct store *store)
 {
 	const struct cluster_settings *s = &store->settings;
-	return store_wall_is_closed(store, s->infrastructure) || s->link_local == WALL_CLOSED || store->policies.n > 0 ||
-	       s->egress_pps != 0 || s->egress_bps != 0;
+	return store_wall_is_closed(store, s->infrastructure) || store_new_wall_is_closed(store, s->link_local) ||
+	       store->policies.n > 0 || s->n_blocked > 0 || s->egress_pps != 0 || s->egress_bps != 0;
 }
 
 int walls_build(const struct walls_source *source, struct walls **walls)

@@ -787,6 +787,12 @@ static int watch_gateways(struct control *c, struct error *err)
 	return gateway_watch_create(c->loop, &parts, &c->gateways, err);
 }
 
+static void report_addresses(void *user)
+{
+	const struct control *c = user;
+	node_config_report_addresses(&c->config->node, c->link);
+}
+
 static int watch_kernel(struct control *c, struct error *err)
 {
 	const struct kernel_watch_parts parts = { .tap = c->config->node.tap,
@@ -794,6 +800,7 @@ static int watch_kernel(struct control *c, struct error *err)
 		                                      .routes =
 		                                          c->announcer.netlink != NULL ? &c->announcer.routes.watched : NULL,
 		                                      .restore_routes = restore_routes,
+		                                      .on_addresses = report_addresses,
 		                                      .on_notice = gateway_watch_on_notice,
 		                                      .listener = c->gateways,
 		                                      .shared_uplink = c->shared,

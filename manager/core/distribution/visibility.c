@@ -332,6 +332,7 @@ static void reduce_cluster(struct cluster_info *cluster)
 	inherited_begin(cluster);
 	cluster->began_closed = stored.began_closed;
 	cluster->began_owned = stored.began_owned;
+	cluster->began_fully_closed = stored.began_fully_closed;
 	cluster->hash_seed = 0;
 }
 

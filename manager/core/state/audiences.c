@@ -226,7 +226,7 @@ static struct uncovered index_host(struct cluster_state *s, const char *name)
 	void *item = name_table_lookup(&a->uncovered_hosts, name);
 	const struct uncovered u = {
 		.was = item != nullptr,
-		.is = host != nullptr && !settings_cover_host(&s->store.settings, host),
+		.is = host != nullptr && !store_covers_host(&s->store, host),
 	};
 	if (u.was && !u.is)
 		name_table_remove(&a->uncovered_hosts, item);
@@ -326,8 +326,10 @@ static void follow_settings(struct cluster_state *s)
 	                            !are_same_prefixes(old->no_snat, old->n_no_snat, new->no_snat, new->n_no_snat) ||
 	                            !are_same_prefixes(old->network_prefixes, old->n_network_prefixes,
 	                                               new->network_prefixes, new->n_network_prefixes);
-	const bool are_hosts_other = is_raised || !are_same_prefixes(old->host_prefixes, old->n_host_prefixes,
-	                                                             new->host_prefixes, new->n_host_prefixes);
+	const bool are_hosts_other =
+		is_raised || old->other_addresses != new->other_addresses ||
+		!are_same_prefixes(old->closed, old->n_closed, new->closed, new->n_closed) ||
+		!are_same_prefixes(old->host_prefixes, old->n_host_prefixes, new->host_prefixes, new->n_host_prefixes);
 	bool is_other = false;
 	for (uint32_t i = 0; are_hosts_other && i < s->store.hosts.n; i++) {
 		const struct uncovered u = index_host(s, store_host(&s->store, i)->name);

@@ -5,6 +5,7 @@
 #include "common/model/value_text.h"
 
 #include <stdarg.h>
+#include <string.h>
 
 __attribute__((format(printf, 2, 3))) static void add(struct lost_protections *lost, const char *format, ...)
 {
@@ -44,7 +45,8 @@ struct cluster_settings protections_resolve(const struct store *s, const struct 
 	struct cluster_settings r = *settings;
 	r.infrastructure = store_wall_is_closed(s, r.infrastructure) ? WALL_CLOSED : WALL_OPEN;
 	r.dip_access = store_wall_is_closed(s, r.dip_access) ? WALL_CLOSED : WALL_OPEN;
-	r.link_local = r.link_local == WALL_CLOSED ? WALL_CLOSED : WALL_OPEN;
+	r.link_local = store_new_wall_is_closed(s, r.link_local) ? WALL_CLOSED : WALL_OPEN;
+	r.other_addresses = store_new_wall_is_closed(s, r.other_addresses) ? WALL_CLOSED : WALL_OPEN;
 	r.ip6_hash = store_would_key_hash6(s, r.ip6_hash) ? HASH6_KEYED : HASH6_PLAIN;
 	r.spread = spreading_resolve(s, r.spread) ? SPREAD_ON : SPREAD_OFF;
 	r.compatibility = replay_behaves_as(s, r.compatibility) <= RELEASE_0_2_0 ? SETTING_0_2_0 : 0;
@@ -86,6 +88,12 @@ static void find_unwalled(const char *field, const struct ip_prefix *list, uint3
 	add_examples(lost, field, "the wall no longer covers all of", &e);
 }
 
+static void format_destination(const struct traffic *t, struct examples *e)
+{
+	text_format(e->first, sizeof e->first, "%s (%s)",
+	            t->peers.is_set ? IP_PREFIX_TEXT(&t->peers.prefix) : "any address", TRAFFIC_SERVICE_TEXT(t));
+}
+
 static void find_opened(const struct cluster_settings *before, const struct cluster_settings *after,
                         struct lost_protections *lost)
 {
@@ -96,9 +104,47 @@ static void find_opened(const struct cluster_settings *before, const struct clus
 		for (uint32_t k = 0; k < before->n_open; k++)
 			was_open = was_open || traffic_covers(&before->open[k].traffic, t);
 		if (!was_open && e.n++ == 0)
-			text_format(e.first, sizeof e.first, "%s (%s)", IP_PREFIX_TEXT(&t->peers.prefix), TRAFFIC_SERVICE_TEXT(t));
+			format_destination(t, &e);
 	}
 	add_examples(lost, "walls.open", "VMs can reach", &e);
+}
+
+static void find_unblocked(const struct cluster_settings *before, const struct cluster_settings *after,
+                           struct lost_protections *lost)
+{
+	struct examples e = {};
+	for (uint32_t i = 0; i < before->n_blocked; i++) {
+		bool is_blocked = false;
+		for (uint32_t k = 0; k < after->n_blocked; k++)
+			is_blocked = is_blocked || traffic_covers(&after->blocked[k].traffic, &before->blocked[i].traffic);
+		if (!is_blocked && e.n++ == 0)
+			format_destination(&before->blocked[i].traffic, &e);
+	}
+	add_examples(lost, "walls.blocked", "no rule blocks all connections to", &e);
+}
+
+static bool exemption_covers(const struct exemption *outer, const struct exemption *inner)
+{
+	return (outer->tenant[0] == '\0' || strcmp(outer->tenant, inner->tenant) == 0) &&
+	       traffic_covers(&outer->traffic, &inner->traffic);
+}
+
+static void find_exempted(const struct cluster_settings *before, const struct cluster_settings *after,
+                          struct lost_protections *lost)
+{
+	struct examples e = {};
+	char text[NAME_BYTES + 32] = "all VMs can reach";
+	for (const struct exemption *x = after->exempt; x < after->exempt + after->n_exempt; x++) {
+		bool was_exempt = false;
+		for (uint32_t k = 0; k < before->n_exempt; k++)
+			was_exempt = was_exempt || exemption_covers(&before->exempt[k], x);
+		if (was_exempt || e.n++ > 0)
+			continue;
+		format_destination(&x->traffic, &e);
+		if (x->tenant[0] != '\0')
+			text_format(text, sizeof text, "the VMs of %s can reach", x->tenant);
+	}
+	add_examples(lost, "walls.exempt", text, &e);
 }
 
 static void compare_walls(const struct cluster_settings *before, const struct cluster_settings *after,
@@ -116,6 +162,11 @@ static void compare_walls(const struct cluster_settings *before, const struct cl
 		add(lost, "walls.link_local opens: VMs can reach 169.254.0.0/16");
 	if (before->infrastructure == WALL_CLOSED || before->link_local == WALL_CLOSED)
 		find_opened(before, after, lost);
+	if (before->other_addresses == WALL_CLOSED && after->other_addresses == WALL_OPEN)
+		add(lost, "walls.other_addresses opens: VMs can reach the login NICs of muxes and hosts");
+	find_unblocked(before, after, lost);
+	if (before->n_blocked > 0)
+		find_exempted(before, after, lost);
 	compare_limits("walls.egress_pps", before->egress_pps, after->egress_pps, lost);
 	compare_limits("walls.egress_bps", before->egress_bps, after->egress_bps, lost);
 }

@@ -262,12 +262,25 @@ static void register_prefixes(struct peer *p)
 		subscribe_copy_prefixes(&p->subscribe, node);
 }
 
-// Nobody could use an address that a tenant's agent calls its gateway.
+// Nobody could use an address that a tenant's agent calls its gateway, and no VM could reach one that it calls its own.
 static void distrust_tenant(struct peer *p)
 {
 	if (p->subscribe.role == ROLE_AGENT &&
 	    tenant_rules_is_tenants_agent(&p->server->machine.state.store, p->subscribe.node.name))
-		p->subscribe.n_gateways = 0;
+		p->subscribe.n_gateways = p->subscribe.node.n_other_addresses = 0;
+}
+
+// VMs must still reach a VIP or a DIP that a machine also has on one of its interfaces. A replica of 0.7.0
+// could not store the list, so nodes register again once the site is finalized.
+static void filter_other_addresses(const struct store *store, struct node_info *node)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; store->schema >= SCHEMA_EXPLICIT && i < node->n_other_addresses; i++) {
+		const struct ip_addr *addr = &node->other_addresses[i].addr;
+		if (store_lookup_vip(store, addr) == nullptr && store_lookup_address(store, addr) == nullptr)
+			node->other_addresses[n++] = node->other_addresses[i];
+	}
+	node->n_other_addresses = n;
 }
 
 void subscriptions_on_request(struct peer *p, const struct message *m)
@@ -285,6 +298,7 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	p->subscribe.node.sends_max_ttl = p->subscribe.role == ROLE_MUX && p->subscribe.sends_max_ttl;
 	register_prefixes(p);
 	distrust_tenant(p);
+	filter_other_addresses(&p->server->machine.state.store, &p->subscribe.node);
 	if (p->subscribe.role == ROLE_AGENT)
 		cluster_state_keep_outside(&p->server->machine.state, &p->subscribe.node);
 	if (!server_is_serving(p->server)) {

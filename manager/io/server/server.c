@@ -95,7 +95,7 @@ static void on_cluster_made(const struct error *err, uint64_t version, void *use
 }
 
 // To a cluster that is new its identity and its keys; to one from before there were keys, these alone.
-static int append_identity(const struct store *store, struct change_list *changes)
+static int append_identity(const struct store *store, uint32_t schema, struct change_list *changes)
 {
 	struct change keys = { .key.kind = OBJECT_KEYS };
 	struct change cluster = { .key.kind = OBJECT_CLUSTER };
@@ -103,6 +103,7 @@ static int append_identity(const struct store *store, struct change_list *change
 	cluster.cluster.cluster_id |= 1; // never 0
 	cluster.cluster.position = (struct log_position){ 0 };
 	inherited_begin(&cluster.cluster);
+	cluster.cluster.began_fully_closed = schema >= SCHEMA_EXPLICIT; // a manager of 0.7.0 would lose the bit
 	keys.keys = keys_service_make(!store->has_cluster);
 	int code = store->has_keys ? 0 : change_list_append(changes, &keys);
 	return code != 0 || store->has_cluster ? code : change_list_append(changes, &cluster);
@@ -113,7 +114,7 @@ static void make_cluster(struct server *s)
 {
 	struct state_command command = { 0 };
 	struct error err = { 0 };
-	int code = append_identity(&s->machine.state.store, &command.changes);
+	int code = append_identity(&s->machine.state.store, s->start.formation.schema, &command.changes);
 	if (code == 0)
 		code = members_service_begin(s, &command.changes);
 	if (!s->machine.state.store.has_cluster)

@@ -705,12 +705,19 @@ static void on_links_changed(void *user)
 	announce(user);
 }
 
+static void report_addresses(void *user)
+{
+	const struct control *c = user;
+	node_config_report_addresses(&c->parts.config->node, c->link);
+}
+
 static int watch_kernel(struct control *c, struct error *err)
 {
 	const struct kernel_watch_parts parts = { .tap = c->parts.config->node.tap,
 		                                      .troubles = &c->troubles,
 		                                      .routes = &c->parts.routes->watched,
 		                                      .restore_routes = restore_routes,
+		                                      .on_addresses = report_addresses,
 		                                      .on_notice = gateway_watch_on_notice,
 		                                      .listener = c->gateways,
 		                                      .shared_uplink = c->parts.shared,

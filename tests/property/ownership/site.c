@@ -531,7 +531,7 @@ static void begin_cluster(struct site *s)
 	static const struct cluster_key keys[2] = { { .bytes = { 1 }, .node = { .is_set = true, .bytes = { 2 } } },
 		                                        { .bytes = { 3 }, .node = { .is_set = true, .bytes = { 4 } } } };
 	const struct cluster_info info = {
-		.cluster_id = 1, .hash_seed = s->seed, .began_closed = true, .began_owned = true
+		.cluster_id = 1, .hash_seed = s->seed, .began_closed = true, .began_owned = true, .began_fully_closed = true
 	};
 	struct cluster_settings settings = cluster_settings_default();
 	settings.n_fastpath = 1;

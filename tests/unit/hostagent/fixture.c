@@ -566,6 +566,7 @@ void fixture_close_walls(struct agent_fixture *f)
 {
 	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f->store.settings };
 	c.settings.infrastructure = c.settings.dip_access = WALL_CLOSED;
+	f->store.cluster.began_fully_closed = true;
 	apply(&f->store,
 	      (struct change){ .key = object_key_of_manager(1), .manager = { 1, "192.0.2.11:7400", "10.0.9.11:7401" } });
 	fixture_change(f, c);

@@ -123,6 +123,24 @@ START_TEST(a_new_setting_raises_the_schema_once_all_programs_know_it)
 }
 END_TEST
 
+#define BLOCK_MAIL "ctl settings set 'walls.blocked+={\"protocol\":\"tcp\",\"ports\":25}'"
+
+START_TEST(a_rule_of_the_operator_waits_for_all_nodes)
+{
+	begin();
+	CHECK_RUN(BLOCK_MAIL, 1, "knows schema 16, not 17");
+	CHECK_RUN("ctl settings set walls.other_addresses=open", 1, "knows schema 16, not 17");
+	upgrade_manager();
+	ck_assert(connect_mux(SCHEMA_OLDEST));
+	CHECK_RUN(BLOCK_MAIL, 1, "knows");
+	CHECK_RUN("ctl settings set walls.other_addresses=closed", 1, "knows");
+	disconnect_mux();
+	CHECK_RUN(BLOCK_MAIL " && ctl settings show | grep '^walls.link_local  *open'", 0, "raises the site's schema");
+	ck_assert(!connect_mux(SCHEMA_OLDEST));
+	end();
+}
+END_TEST
+
 START_TEST(a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing)
 {
 	begin();
@@ -177,6 +195,6 @@ START_TEST(vms_are_closed_only_from_finalize_on_and_once_all_nodes_know_it)
 END_TEST
 
 SUITE_MAIN("too early", vms_are_closed_only_from_finalize_on_and_once_all_nodes_know_it,
-           a_new_setting_raises_the_schema_once_all_programs_know_it,
+           a_new_setting_raises_the_schema_once_all_programs_know_it, a_rule_of_the_operator_waits_for_all_nodes,
            a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing,
            finalize_waits_for_a_mux_that_would_miss_an_inherited_value)

@@ -102,10 +102,11 @@ static bool is_error_of_flow(const struct agent *a, const struct packet *p, cons
 	return x->direction == FLOW_INBOUND && !walls_want_flow(a, &quoted);
 }
 
-// A segment that the rules let in needs no guess, unless it would reopen a VM's connection to the infrastructure.
+// A segment that the rules let in needs no guess, unless it would reopen a VM's connection to the infrastructure
+// or to a blocked service.
 static enum flow_direction guess_first(const struct walls *w, const struct plain *x)
 {
-	if (x->direction == FLOW_INBOUND && !walls_is_infrastructure(w, &x->tuple))
+	if (x->direction == FLOW_INBOUND && !walls_is_infrastructure(w, &x->tuple) && !walls_is_blocked(w, &x->tuple))
 		return FLOW_INBOUND;
 	return opening_guess_first(&x->tuple);
 }

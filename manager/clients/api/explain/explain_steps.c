@@ -482,7 +482,10 @@ static void say_walls(json_t *steps, const struct explain_trace *t, const struct
 	const struct cluster_settings *s = &t->state->settings;
 	const struct ip_prefix link_local = cluster_settings_link_local();
 	const bool is_closed = strcmp(a->reason, drop_reason_name(DROP_INFRASTRUCTURE)) == 0;
-	if (is_closed && s->link_local == WALL_CLOSED && ip_prefix_contains(&link_local, &t->query.dst))
+	if (strcmp(a->reason, drop_reason_name(DROP_BLOCKED)) == 0)
+		say_wall(steps, "a rule of walls.blocked matches", "walls.exempt");
+	else if (is_closed && store_new_wall_is_closed(t->state, s->link_local) &&
+	         ip_prefix_contains(&link_local, &t->query.dst))
 		say_wall(steps, "169.254.0.0/16 is closed", "walls.link_local");
 	else if (is_closed)
 		say_wall(steps, "the infrastructure is closed", "walls.infrastructure");

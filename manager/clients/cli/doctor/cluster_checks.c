@@ -56,10 +56,10 @@ static void add_findings(const char *check, enum subject subject, const struct f
 }
 
 // No fault, since some sites run a metadata service for their VMs there.
-static void advise_on_link_local(const struct cluster_settings *s, struct report *r)
+static void advise_on_link_local(const struct store *s, struct report *r)
 {
 	report_add(r, "link-local", CHECK_OK, nullptr, "169.254.0.0/16 is %s",
-	           s->link_local == WALL_CLOSED
+	           store_new_wall_is_closed(s, s->settings.link_local)
 	               ? "closed to guests"
 	               : "open to guests; unless they need a metadata service there, run `anantactl "
 	                 "settings set walls.link_local=closed`");
@@ -90,5 +90,5 @@ void cluster_checks_run(const struct status_facts *facts, const struct findings 
 			report_add(r, checks[i].name, CHECK_OK, nullptr, "%s", checks[i].ok);
 	}
 	if (has_leader)
-		advise_on_link_local(&facts->state->settings, r);
+		advise_on_link_local(facts->state, r);
 }

@@ -193,6 +193,8 @@ START_TEST(the_settings_have_their_stated_limits)
 		{ "'fastpath':{'prefixes':[<'198.18.@.0/24'>]}", 0, 16 },
 		{ "'walls':{'prefixes':[<'10.@.0.0/16'>]}", 0, 8 },
 		{ "'walls':{'open':[<{'prefix':'10.0.0.@/32','protocol':'udp','ports':'53'}>]}", 0, 12 },
+		{ "'walls':{'blocked':[<{'prefix':'10.0.0.@/32'}>]}", 0, 12 },
+		{ "'walls':{'exempt':[<{'tenant':'t@'}>]}", 0, 16 },
 		{ "'hosts':{'prefixes':[<'10.@.0.0/16'>]}", 0, 8 },
 		{ 0 },
 	};

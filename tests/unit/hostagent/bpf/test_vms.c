@@ -214,6 +214,30 @@ START_TEST(a_security_group_stops_what_the_filters_have_carried)
 	end_without_comparing();
 }
 
+static void block(const char *rule)
+{
+	change(test_put_blocked(&plain.store.settings, rule), test_put_blocked(&cached.store.settings, rule));
+}
+
+START_TEST(a_rule_of_the_operator_stops_only_the_blocked_port_in_the_filters)
+{
+	for (int way = 0; way < 3; way++) {
+		const struct test_frame blocked = datagram(VM, 7000, CLIENT, 19);
+		const struct test_frame other = datagram(VM, 7000, CLIENT, 20);
+		begin();
+		if (way == 1)
+			give_snat();
+		if (way == 2)
+			CHANGE(floating_ip(false));
+		ck_assert(ends_up_carried(blocked, true) && ends_up_carried(other, true));
+		block("out udp 19 to anywhere");
+		ck_assert(!carries(blocked, true) && !send_to_both(blocked, true));
+		ck_assert_uint_eq(cached.agent.counters.drops[DROP_BLOCKED], 1);
+		ck_assert(ends_up_carried(other, true));
+		end_without_comparing();
+	}
+}
+
 START_TEST(a_closed_vm_stays_in_the_kernel)
 {
 	begin();
@@ -447,6 +471,7 @@ int main(void)
 		                           a_direct_flow_that_only_the_filters_have_seen_for_minutes_keeps_the_dip_beside_snat,
 		                           snat_is_carried_until_the_vip_no_longer_lists_the_vm,
 		                           a_security_group_stops_what_the_filters_have_carried,
+		                           a_rule_of_the_operator_stops_only_the_blocked_port_in_the_filters,
 		                           a_closed_vm_stays_in_the_kernel,
 		                           the_end_of_a_tracked_flow_closes_its_entry_under_the_floating_ip,
 		                           a_flow_through_an_endpoint_takes_over_the_tuple_of_a_stateless_entry,

@@ -348,6 +348,22 @@ START_TEST(the_infrastructure_is_closed_to_members_whatever_the_settings_say)
 }
 END_TEST
 
+START_TEST(a_blocked_port_is_closed_to_members_on_every_way)
+{
+	for (int family = 0; begin(family); family++) {
+		fixture_change(&f, test_put_blocked(&f.store.settings, "out tcp 25 to anywhere"));
+		EXPECT_DROP(WEB, tcp(WEB, "10.0.0.5", 4000, CLIENT, 25, TCP_SYN), DROP_BLOCKED);
+		EXPECT_DROP(DB, tcp(DB, "10.0.0.6", 4000, CLIENT, 25, TCP_SYN), DROP_BLOCKED);
+		EXPECT_DROP(DB, tcp(DB, "10.0.0.6", 4000, "10.0.0.5", 25, TCP_SYN), DROP_BLOCKED);
+		EXPECT_DROP(DB, tcp(DB, "10.0.0.6", 4000, "10.0.0.7", 25, TCP_SYN), DROP_BLOCKED);
+		EXPECT(DB, tcp(DB, "10.0.0.6", 4000, "10.0.0.7", 26, TCP_SYN), UPLINK, DB_DIP, FAR_DIP);
+		fixture_change(&f, test_put_policy(addr(DB_DIP), "shop", ""));
+		fixture_change(&f, test_put_exempt(&f.store.settings, "shop", "out any to anywhere"));
+		EXPECT(DB, tcp(DB, "10.0.0.6", 4000, CLIENT, 25, TCP_SYN), UPLINK, "203.0.113.50", CLIENT);
+	}
+}
+END_TEST
+
 START_TEST(an_open_service_sees_the_dip_and_may_only_answer)
 {
 	static const char *const dips[] = { [WEB] = WEB_DIP, [DB] = DB_DIP, [TELLER] = "198.18.8.5" };
@@ -755,7 +771,7 @@ SUITE_MAIN("agent members", a_subnet_may_have_the_addresses_of_any_block,
            a_member_leaves_by_a_vip_even_towards_the_data_centre, a_member_without_a_way_out_is_refused,
            the_outside_address_serves_only_networks_that_ask_for_it,
            the_infrastructure_is_closed_to_members_whatever_the_settings_say,
-           an_open_service_sees_the_dip_and_may_only_answer,
+           a_blocked_port_is_closed_to_members_on_every_way, an_open_service_sees_the_dip_and_may_only_answer,
            errors_arrive_with_private_addresses_and_cannot_be_forged_from_the_internet, groups_name_private_addresses,
            the_access_lists_of_a_public_vip_do_not_stand_between_members,
            a_flow_ends_when_a_new_subnet_hides_its_client, a_port_is_in_one_known_network_or_closed,

@@ -230,12 +230,11 @@ START_TEST(a_setting_closes_link_local_addresses_and_nothing_else)
 }
 END_TEST
 
-START_TEST(link_local_addresses_are_open_by_default_and_as_listed_services)
+START_TEST(a_new_site_closes_link_local_addresses_except_for_listed_services)
 {
 	(void)begin(PLAIN);
-	fixture_close_walls(&f);
 	ck_assert_int_eq(send_datagram(VM, LINK_LOCAL, 80).verdict, AGENT_TO_UPLINK);
-	set_link_local(WALL_CLOSED);
+	fixture_close_walls(&f);
 	ck_assert_int_eq(send_datagram(VM, LINK_LOCAL, 80).reason, DROP_INFRASTRUCTURE);
 	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
 	c.settings.open[c.settings.n_open++].traffic =
@@ -247,9 +246,79 @@ START_TEST(link_local_addresses_are_open_by_default_and_as_listed_services)
 }
 END_TEST
 
+START_TEST(a_new_site_closes_the_other_addresses_of_its_nodes)
+{
+	for (int is_mux = 0; is_mux < 2; is_mux++) {
+		struct change node = test_put_node(is_mux ? OBJECT_MUX : OBJECT_HOST, "other", "10.0.0.77");
+		node.node.other_addresses[node.node.n_other_addresses++] = (struct ip_prefix){ test_addr(SERVER), 32 };
+		node.node.other_addresses[node.node.n_other_addresses++] =
+			(struct ip_prefix){ test_addr(fixture_ip6(SERVER)), 128 };
+		(void)begin(PLAIN);
+		fixture_change(&f, node);
+		fixture_close_walls(&f);
+		ck_assert_int_eq(send_datagram(VM, SERVER, 22).reason, DROP_INFRASTRUCTURE);
+		ck_assert_int_eq(send_datagram(VM6, fixture_ip6(SERVER), 22).reason, DROP_INFRASTRUCTURE);
+		struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
+		c.settings.other_addresses = WALL_OPEN;
+		fixture_change(&f, c);
+		ck_assert_int_eq(send_datagram(VM, SERVER, 22).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_eq(send_datagram(VM, "10.0.0.77", 22).reason, DROP_INFRASTRUCTURE);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+// ---- The operator's rules ----
+
+static struct agent_packet send_segment(const char *src, const char *dst, uint8_t flags)
+{
+	const struct test_tuple t = from_vm(src, dst);
+	struct test_frame frame = test_tcp(&t, flags, nullptr, 0);
+	return fixture_outbound(&f, 0, &frame);
+}
+
+START_TEST(a_blocked_port_is_closed_on_every_way_out)
+{
+	static const uint8_t no_options[12];
+	for (enum way way = 0; way < N_WAYS; way++) {
+		const char *src = begin(way);
+		fixture_change(&f, test_put_blocked(&f.store.settings, "out tcp 80 to anywhere"));
+		fixture_change(&f, test_put_blocked(&f.store.settings, "out udp 80 to anywhere"));
+		for (enum kind kind = 0; kind < ECHO; kind++)
+			ck_assert_int_ne(send_kind(src, SERVER, kind, no_options).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_eq(send_segment(src, SERVER, TCP_SYN).reason, DROP_BLOCKED);
+		ck_assert_int_eq(send_segment(fixture_ip6(src), fixture_ip6(SERVER), TCP_SYN).reason, DROP_BLOCKED);
+		ck_assert_int_eq(send_datagram(src, SERVER, 80).reason, DROP_BLOCKED);
+		ck_assert_int_eq(send_datagram(src, SERVER, 81).verdict, AGENT_TO_UPLINK);
+		fixture_change(&f, test_put_exempt(&f.store.settings, "", "out any to " SERVER "/32"));
+		ck_assert_int_eq(send_segment(src, SERVER, TCP_SYN).verdict, AGENT_TO_UPLINK);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(a_new_rule_ends_open_connections_on_every_way_out)
+{
+	for (int i = 0; i < 2 * N_WAYS; i++) {
+		const char *src = begin((enum way)(i / 2));
+		if (i % 2 != 0) // its connections have flows then
+			fixture_change(&f, test_put_closed(VM, "shop"));
+		ck_assert_int_eq(send_segment(src, SERVER, TCP_SYN).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_eq(send_segment(src, SERVER, TCP_ACK).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_eq(send_datagram(src, SERVER, 80).verdict, AGENT_TO_UPLINK);
+		fixture_change(&f, test_put_blocked(&f.store.settings, "out any to " SERVER "/32"));
+		fixture_pass(&f, 1);
+		ck_assert_int_ne(send_segment(src, SERVER, TCP_ACK).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_eq(send_datagram(src, SERVER, 80).reason, DROP_BLOCKED);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
 SUITE_MAIN("a VM's first hop", a_setting_closes_link_local_addresses_and_nothing_else,
-           link_local_addresses_are_open_by_default_and_as_listed_services,
-           the_gateway_answers_behind_closed_walls_on_every_way_out,
+           a_new_site_closes_link_local_addresses_except_for_listed_services,
+           a_new_site_closes_the_other_addresses_of_its_nodes, a_blocked_port_is_closed_on_every_way_out,
+           a_new_rule_ends_open_connections_on_every_way_out, the_gateway_answers_behind_closed_walls_on_every_way_out,
            no_other_address_answers_and_no_other_source_is_answered,
            the_gateway_of_the_attachment_replaces_the_customary_one,
            no_source_route_of_ipv4_leaves_not_even_in_a_known_flow, no_header_of_ipv6_hides_a_source_route)

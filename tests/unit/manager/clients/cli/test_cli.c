@@ -79,7 +79,7 @@ START_TEST(doctor_examines_the_cluster_and_a_managers_machine)
 	char line[256];
 	begin();
 	CHECK_RUN("ctl doctor", 0, "ok    managers       all answer, and one leads\n", "ok    clocks  ",
-	          "settings set walls.link_local=closed");
+	          "169.254.0.0/16 is closed");
 	apply_shop();
 	CHECK_RUN("ctl doctor", 5,
 	          "FAIL  vips           vip 203.0.113.10 tcp 80: new connections get no answer: 10.1.1.11 "

@@ -54,7 +54,7 @@ START_TEST(plain_settings_keep_what_init_has_chosen)
 	RUN(PLAIN "ctl settings apply -f - && " CHOSEN, 0, "quarantine_s", kept);
 	RUN(PLAIN "ctl apply -f - --dry-run", 0, "");
 	RUN("echo 'keys: {rotate_s: 600}' | ctl apply -f - && " CHOSEN, 0, "rotate_s", kept);
-	RUN("echo 'walls: {link_local: default}' | ctl settings apply -f - && ctl settings show", 0, "opens", "segment");
+	RUN("echo 'walls: {link_local: open}' | ctl settings apply -f - && ctl settings show", 0, "opens", "segment");
 	RUN("echo 'vips: {announce: bgp}' | ctl settings apply -f - && ! ctl settings show | grep segment", 0, "applied");
 	cluster_end(&cluster);
 }

@@ -7,6 +7,8 @@
 #include "manager/core/state/rules.h"
 #include "tests/unit/manager/core/trust/owners.h"
 
+#define ADDRESSES "walls.link_local=open walls.other_addresses=open "
+
 static const struct site {
 	const char *what;
 	uint32_t schema;
@@ -18,25 +20,30 @@ static const struct site {
 	  1,
 	  0,
 	  {},
-	  "mux.spread=off walls.infrastructure=open walls.dips=open security.ownership=open security.ip6_hash=plain "
+	  "mux.spread=off walls.infrastructure=open walls.dips=open " ADDRESSES
+	  "security.ownership=open security.ip6_hash=plain "
 	  "hosts.graceful_restart=off " },
 	{ "of schema 3",
 	  3,
 	  0,
 	  { .began_closed = true },
-	  "mux.spread=off security.ownership=open security.ip6_hash=plain hosts.graceful_restart=off " },
-	{ "of 0.5.0", 14, 0, { .began_closed = true, .began_owned = true }, "mux.spread=off hosts.graceful_restart=off " },
-	{ "of 0.6.0", 15, 0, { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_6_0 }, "" },
+	  "mux.spread=off " ADDRESSES "security.ownership=open security.ip6_hash=plain hosts.graceful_restart=off " },
+	{ "of 0.5.0",
+	  14,
+	  0,
+	  { .began_closed = true, .began_owned = true },
+	  "mux.spread=off " ADDRESSES "hosts.graceful_restart=off " },
+	{ "of 0.6.0", 15, 0, { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_6_0 }, ADDRESSES },
 	{ "of 0.7.0",
 	  16,
 	  0,
 	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
-	  "" },
+	  ADDRESSES },
 	{ "of 0.7.0 that behaves as 0.5.0",
 	  16,
 	  SETTING_0_5_0,
 	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
-	  "mux.spread=off hosts.graceful_restart=off " },
+	  "mux.spread=off " ADDRESSES "hosts.graceful_restart=off " },
 };
 
 static struct change present_settings(void)
@@ -67,10 +74,12 @@ static unsigned effects_of(const struct store *s)
 {
 	return store_wall_is_closed(s, s->settings.infrastructure) | store_wall_is_closed(s, s->settings.dip_access) << 1 |
 	       store_enforces_ownership(s) << 2 | store_has_keyed_hash6(s) << 3 |
-	       spreading_resolve(s, s->settings.spread) << 4 | store_has_graceful_restart(s) << 5;
+	       spreading_resolve(s, s->settings.spread) << 4 | store_has_graceful_restart(s) << 5 |
+	       store_new_wall_is_closed(s, s->settings.link_local) << 6 |
+	       store_new_wall_is_closed(s, s->settings.other_addresses) << 7;
 }
 
-enum { ALL_EFFECTS = 63 };
+enum { ALL_EFFECTS = 255 };
 
 static const char *list_inherited(void)
 {
@@ -95,8 +104,6 @@ START_TEST(the_raise_changes_no_effect_and_default_then_means_that_of_a_new_site
 		ck_assert_str_eq(list_inherited(), "");
 		ck_assert_uint_eq(state.store.settings.compatibility, 0);
 		ck_assert_uint_eq(count_events("protection-removed"), 0);
-		if (site->written[0] == '\0')
-			ck_assert_msg(!state.store.has_settings, "a site %s gets no settings", site->what);
 
 		struct store of_node = state.store; // which does not know the schema
 		of_node.schema = 0;
@@ -229,6 +236,10 @@ START_TEST(a_client_of_the_previous_release_cannot_reset_what_the_raise_has_writ
 	replacement = present_settings();
 	replacement.settings.snat_log_s = 5;
 	ck_assert_int_eq(rules_check_client(&state.store, &changes, SCHEMA_OLDEST, &err), 0);
+	struct change blocking = present_settings();
+	blocking.settings.blocked[blocking.settings.n_blocked++].traffic.protocol = TRAFFIC_UDP;
+	ALLOWED(put(OPERATOR, blocking));
+	ck_assert_int_eq(rules_check_client(&state.store, &changes, SCHEMA_OLDEST, &err), ERR_VERSION);
 	cluster_state_fini(&state);
 }
 END_TEST

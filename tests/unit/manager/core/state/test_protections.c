@@ -14,12 +14,17 @@ static struct cluster_settings settings_of(const char *assignment)
 
 #define SERVICE(ports) "walls.open={\"prefix\":\"10.0.0.1/32\",\"protocol\":\"tcp\",\"ports\":\"" ports "\"}"
 
+#define BLOCKED(ports) "walls.blocked={\"protocol\":\"tcp\",\"ports\":\"" ports "\"}"
+
 START_TEST(each_protective_setting_is_named_when_it_weakens_and_only_then)
 {
 	static const char *const rows[][2] = {
 		{ "walls.infrastructure=default", "walls.infrastructure=open" },
 		{ "walls.dips=default", "walls.dips=open" },
-		{ "walls.link_local=closed", "walls.link_local=default" },
+		{ "walls.link_local=default", "walls.link_local=open" },
+		{ "walls.other_addresses=default", "walls.other_addresses=open" },
+		{ BLOCKED("25-26"), BLOCKED("25") },
+		{ BLOCKED("25"), "walls.blocked=default" },
 		{ "walls.prefixes=10.0.0.0/8", "walls.prefixes=10.0.0.0/9" },
 		{ SERVICE("53"), SERVICE("53-54") },
 		{ "walls.egress_pps=10", "walls.egress_pps=default" },
@@ -32,7 +37,7 @@ START_TEST(each_protective_setting_is_named_when_it_weakens_and_only_then)
 		{ "health.fail_static_percent=99", "health.fail_static_percent=100" },
 		{ "mux.withdraw_percent=99", "mux.withdraw_percent=100" },
 	};
-	const struct store store = { .cluster.began_closed = true };
+	const struct store store = { .cluster = { .began_closed = true, .began_fully_closed = true } };
 	struct lost_protections lost;
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		const struct cluster_settings strong = settings_of(rows[i][0]);
@@ -43,6 +48,24 @@ START_TEST(each_protective_setting_is_named_when_it_weakens_and_only_then)
 		protections_compare_settings(&store, &weak, &strong, &lost);
 		ck_assert_msg(lost.n == 0, "%s", rows[i][0]);
 	}
+}
+END_TEST
+
+START_TEST(a_new_exemption_is_a_lost_protection)
+{
+	const struct store store = {};
+	const struct cluster_settings before = settings_of(BLOCKED("25"));
+	struct cluster_settings after = before;
+	struct lost_protections lost;
+	struct error err = {};
+	ck_assert_int_eq(settings_edit_apply(&after, "walls.exempt+={\"tenant\":\"mail\"}", nullptr, &err), 0);
+	protections_compare_settings(&store, &before, &after, &lost);
+	ck_assert_uint_eq(lost.n, 1);
+	ck_assert_str_eq(lost.items[0], "walls.exempt: the VMs of mail can reach any address (any)");
+	protections_compare_settings(&store, &after, &before, &lost);
+	ck_assert_uint_eq(lost.n, 0);
+	ck_assert_int_eq(settings_edit_apply(&after, "walls.exempt+={}", nullptr, &err), ERR_INVALID);
+	ck_assert_int_eq(settings_edit_apply(&after, "walls.blocked+={}", nullptr, &err), ERR_INVALID);
 }
 END_TEST
 
@@ -123,7 +146,8 @@ START_TEST(the_history_is_bounded_and_only_other_settings_conflict)
 }
 END_TEST
 
-SUITE_MAIN("protections", each_protective_setting_is_named_when_it_weakens_and_only_then,
+SUITE_MAIN("protections", a_new_exemption_is_a_lost_protection,
+           each_protective_setting_is_named_when_it_weakens_and_only_then,
            an_access_list_opens_exactly_when_it_admits_a_new_source,
            earlier_schemas_have_neither_the_history_nor_the_event,
            the_history_is_bounded_and_only_other_settings_conflict)
