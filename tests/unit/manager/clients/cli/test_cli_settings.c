@@ -26,12 +26,12 @@ static void begin(void)
 START_TEST(one_setting_changes_and_the_others_stay)
 {
 	begin();
-	CHECK_RUN("ctl settings show", 0, "walls.link_local            open (");
+	CHECK_RUN("ctl settings show", 0, "walls.link_local            closed (");
 	CHECK_RUN(SET "walls.link_local=closed walls.prefixes=10.9.0.0/16,2001:db8::/32", 0,
 	          "settings changed (version 2)\n", "  walls.link_local: default -> closed\n");
 	ck_assert_ptr_null(strstr(ctl_output, "warning"));
 	CHECK_RUN(SET "walls.prefixes+=10.9.0.0/16 --dry-run", 0, "unchanged");
-	CHECK_RUN(SET "walls.prefixes-=2001:DB8:0::/32 walls.link_local=default --dry-run", 4, "-> [\"10.9.0.0/16\"]",
+	CHECK_RUN(SET "walls.prefixes-=2001:DB8:0::/32 walls.link_local=open --dry-run", 4, "-> [\"10.9.0.0/16\"]",
 	          "warning: walls.prefixes: the wall no longer covers all of 2001:db8::/32",
 	          "warning: walls.link_local opens");
 	CHECK_RUN(SET "snat.never= dhcp.enabled=false 'walls.open+={\"prefix\":\"10.9.0.53/32\"}' -o json", 0, "\"to\": []",
@@ -66,25 +66,24 @@ END_TEST
 
 START_TEST(settings_open_no_wall_in_silence_and_are_rolled_back)
 {
-	static const char opens[] = "warning: walls.link_local opens";
+	static const char opens[] = "warning: walls.blocked: no rule blocks all connections to any address (tcp 25)";
 	begin();
 	setenv("DIR", cluster.dir, 1);
 	CHECK_RUN(SET "snat.log_s=5 && ctl export $DIR/old && ctl cluster backup $DIR/backup && " SET
-	              "walls.link_local=closed",
+	              "'walls.blocked={\"protocol\":\"tcp\",\"ports\":25}'",
 	          0, "(version 3)");
 	CHECK_RUN("ctl apply -f $DIR/old --dry-run", 4, opens);
 	CHECK_RUN(JSON("{`snat`:{`log_s`:`default`},`walls`:`default`}") "ctl settings apply -f - --dry-run", 4, opens,
 	          "snat.log_s: 5 -> 604800");
 	CHECK_RUN("ctl settings reset --dry-run", 4, "snat.log_s: 5 -> 604800",
-	          "walls.link_local is a protection, so it stays");
+	          "walls.blocked is a protection, so it stays");
 	ck_assert_ptr_null(strstr(ctl_output, opens));
 	CHECK_RUN("ctl settings rollback --to 1 --dry-run", 4, opens);
-	CHECK_RUN("ctl apply -f $DIR/old && ctl events", 0, opens, "walls.link_local: closed -> default",
-	          "protection-removed");
-	CHECK_RUN("ctl settings history", 0, "operator/", "walls.link_local\n", "snat.log_s\n");
-	CHECK_RUN("ctl settings show --version 3", 0, "walls.link_local            closed\n");
+	CHECK_RUN("ctl apply -f $DIR/old && ctl events", 0, opens, "walls.blocked: [{", "protection-removed");
+	CHECK_RUN("ctl settings history", 0, "operator/", "walls.blocked\n", "snat.log_s\n");
+	CHECK_RUN("ctl settings show --version 3", 0, "\"ports\": \"25\"");
 	CHECK_RUN("ctl settings rollback --to 9", 1, "version 9 is not kept");
-	CHECK_RUN("ctl settings rollback --to 3", 0, "rolled back (version 5)", "default -> closed");
+	CHECK_RUN("ctl settings rollback --to 3", 0, "rolled back (version 5)", "walls.blocked: default -> ");
 	CHECK_RUN("ctl cluster restore $DIR/backup && ctl settings history -o json", 0, opens, "\"from\": 604800");
 	cluster_end(&cluster);
 }
