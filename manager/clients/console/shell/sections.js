@@ -14,6 +14,7 @@ import { muxList, muxView } from "../views/nodes/muxes.js";
 import { serverList, serverView } from "../views/nodes/servers.js";
 import { overview } from "../views/overview/overview.js";
 import { POOL, poolList, poolView } from "../views/pools.js";
+import { settingsView } from "../views/settings.js";
 import { tenantView } from "../views/tenant.js";
 import { mayChangeTokens, newTokenView, rotationView, tokenList } from "../views/tokens.js";
 import { vipList } from "../views/vips/list.js";
@@ -46,6 +47,7 @@ export const SECTIONS = new Map([
   ["explain", { title: "Explain", icon: "explain", isAllowed: seesVips, index: explainView }],
   ["events", { title: "Events", icon: "events", isAllowed: seesVips, index: eventsView }],
   ["tokens", { title: "Tokens", icon: "key", isAllowed: seesVips, index: tokenList, item: rotationView }],
+  ["settings", { title: "Settings", icon: "shield", isAllowed: seesNodes, index: settingsView }],
   ["tenants", { title: "Tenants", isAllowed: seesVips, item: tenantView }],
   ["dips", { title: "DIPs", isAllowed: () => true, item: dipView }],
   ["new-vip", { title: "New VIP", isAllowed: () => may("apply"), index: newVipView, item: newVipView }],
