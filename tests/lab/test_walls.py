@@ -197,6 +197,12 @@ class Walls(LabTest):
             self.lab.exec(node, "ip", "link", "delete", "login")
             eventually(lambda: not is_closed(login), "the address is open again")
 
+        self.lab.exec("host2", "sh", "-c", "ip link add login type veth peer name login-peer && ip address add 172.30.0.4/24 dev login")
+        self.addCleanup(self.lab.exec, "host2", "ip", "link", "delete", "login")
+        eventually(lambda: is_closed("172.30.0.4"), "the new address is closed")
+        self.apply(endpoint([DB], PORT, PORT), vip="172.30.0.4", wait=False)
+        eventually(lambda: not is_closed("172.30.0.4"), "a VIP that has taken the address over is open")
+
     def test_a_vm_sends_no_more_than_its_limit(self):
         limit = 200
         self.set_vm(WEB, "--egress-pps", limit)

@@ -29,6 +29,8 @@ _Static_assert(PING_PACE_USUAL_MS == CONN_SUBSCRIBER_PING_MS, "the pace of an ag
 _Static_assert(CONN_SUBSCRIBER_PING_MS + CONN_PING_PAUSE_MAX_MS >= PING_PACE_LEADER_PINGS * PING_PACE_SLOW_MS,
                "agents accept the leader's longest pause");
 
+constexpr uint32_t NODES_PER_REVIEW = 2048;
+
 static const char *role_name(enum node_role role)
 {
 	return role == ROLE_MUX ? "mux" : "host";
@@ -366,7 +368,25 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 	}
 }
 
+// A VIP or a DIP may take over an address that a node has reported as its own. That node must register again, or VMs
+// could not reach the address. Each second examines one slice of the nodes.
+static void review_other_addresses(struct server *s)
+{
+	const uint32_t n_slices = s->roster->n / NODES_PER_REVIEW + 1;
+	const uint32_t first = (uint32_t)(uv_now(s->loop) / 1000 % n_slices) * NODES_PER_REVIEW;
+	for (uint32_t i = first + NODES_PER_REVIEW; i-- > first;) {
+		struct peer *p = i < s->roster->n ? s->roster->items[i]->peer : nullptr;
+		if (p == nullptr || p->subscribe.node.n_other_addresses == 0)
+			continue;
+		struct node_info node = p->subscribe.node;
+		filter_other_addresses(&s->machine.state.store, &node);
+		if (node.n_other_addresses < p->subscribe.node.n_other_addresses)
+			server_close_peer(p, nullptr);
+	}
+}
+
 const struct service subscriptions_hooks = {
+	.second = review_other_addresses,
 	.end = end_all,
 	.applied = on_applied,
 };
