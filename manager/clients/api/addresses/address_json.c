@@ -78,7 +78,9 @@ static const char *find_state(const struct store *state, const struct node_statu
 	if (status == nullptr)
 		return "pending";
 	const bool is_drained = dip_health_mark(state, OBJECT_DRAIN, &dip->dip, 0) != nullptr;
-	return is_drained && strcmp(status->state, "attached") == 0 ? "draining" : status->state;
+	if (!is_drained || strcmp(status->state, "attached") != 0)
+		return status->state;
+	return status->flows > 0 ? "draining" : "drained";
 }
 
 // Adds the VIPs that use the DIP. Returns true if any VIP probes the DIP.

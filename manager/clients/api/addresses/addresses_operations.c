@@ -15,7 +15,8 @@ static const struct shape shapes[] = {
 	{ "Address",
 	  "{dip: address, host: string, vm: string, interface: string, mac: string|null, via: address|null, "
 	  "locator?: address (The address of its host's prefix at which the fabric reaches a member), "
-	  "state: string (attached, draining, pending, stopped, host-unreachable, or what is wrong with its port), "
+	  "state: string (attached, draining, drained, pending, stopped, host-unreachable, or what is wrong with its "
+	  "port), "
 	  "flows: integer|null, vips: [address] (At most 100), more_vips?: boolean (There may be others), drains: "
 	  "[AddressDrain], "
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'unknown'|null, health_text: string, "

@@ -26,11 +26,19 @@ const struct node_status *node_find_isolated(const struct node_list *nodes)
 	return mux != nullptr && mux->role == ROLE_MUX && node_is_cut_off(mux) ? mux : nullptr;
 }
 
+const char *host_drain_state(uint32_t drain, const struct node_status *host)
+{
+	for (uint32_t i = 0; drain == HOST_DRAINED && host != nullptr && i < host->n_dips; i++)
+		if (host->dips[i].flows > 0)
+			return "draining";
+	return host_drain_name(drain);
+}
+
 const char *host_count_state(const struct store *state, const struct node_status *host)
 {
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
 	const struct store_mark *gone = state != nullptr ? store_lookup_mark(state, &key) : nullptr;
-	const char *drain = host_drain_name(host->census.drain);
+	const char *drain = host_drain_state(host->census.drain, host);
 	if (gone != nullptr && mark_is_dormant(&gone->info))
 		return "dormant";
 	if (node_is_unreachable(host))

@@ -15,6 +15,10 @@ bool node_is_unreachable(const struct node_status *node);
 // others then says nothing about them. Returns NULL otherwise.
 const struct node_status *node_find_isolated(const struct node_list *nodes);
 
+// Returns the word for a host's drain, or NULL if the host is in service. A drained host is "draining" while its status
+// shows connections, which a brief status never does. `host` may be NULL.
+const char *host_drain_state(uint32_t drain, const struct node_status *host);
+
 // The state under which a host is counted. An agent calls itself ready even if its host is drained, or no mux reaches it.
 const char *host_count_state(const struct store *state, const struct node_status *host);
 

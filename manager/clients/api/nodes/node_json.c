@@ -185,8 +185,8 @@ static void put_host_facts(json_t *document, const struct store *state, const st
 	if (info != nullptr)
 		json_object_set_new(document, "outside", outside_make(&node->census, info));
 	json_object_update_new(document,
-	                       json_pack("{s:s?, s:o}", "drain", host_drain_name(node->census.drain), "drained_since",
-	                                 json_from_time(info != nullptr ? info->drained_since_ms : 0)));
+	                       json_pack("{s:s?, s:o}", "drain", host_drain_state(node->census.drain, node),
+	                                 "drained_since", json_from_time(info != nullptr ? info->drained_since_ms : 0)));
 }
 
 json_t *node_json_make(const struct store *state, const struct node_status *node, enum node_counters counters)

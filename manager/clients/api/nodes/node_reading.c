@@ -4,6 +4,7 @@
 #include "common/base/scope.h"
 #include "common/io/rpc/status_report.h"
 #include "manager/clients/api/base/page.h"
+#include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/node_json.h"
 #include "manager/clients/api/nodes/nodes.h"
 #include "manager/audit/object_json.h"
@@ -111,6 +112,7 @@ struct listing {
 	struct nodes_request request; // `from` has no name after the last batch
 	json_t *items;
 	bool is_full;
+	const char *drain; // only the hosts whose drain has this word; NULL: any
 };
 
 // Fetches the stored objects of the nodes in call->nodes. These objects are adjacent, unless a filter has skipped some
@@ -162,6 +164,9 @@ static int add_batch(struct listing *l)
 		TRY(fetch_objects(l));
 	for (uint32_t i = 0; !l->is_full && i < call->nodes.n; i++) {
 		const struct node_status *node = &call->nodes.items[i];
+		const char *drain = host_drain_state(node->census.drain, node);
+		if (l->drain != nullptr && (drain == nullptr || strcmp(drain, l->drain) != 0))
+			continue;
 		if (l->counters == NODE_COUNTERS_ALL && node->role == ROLE_MUX && node->n_vip_pages > 1)
 			TRY(add_large_mux(l, node->name));
 		else
@@ -183,6 +188,10 @@ static int list_nodes(struct api_call *call, const json_t *args, enum object_kin
 	query_filter_set_text(r->prefix, sizeof r->prefix, json_get_text(args, "prefix"));
 	query_filter_set_text(r->text, sizeof r->text, json_get_text(args, "q"));
 	query_filter_set_text(r->state, sizeof r->state, json_get_text(args, "state"));
+	if (kind == OBJECT_HOST && (strcmp(r->state, "draining") == 0 || strcmp(r->state, "drained") == 0)) {
+		l.drain = json_get_text(args, "state");
+		text_copy(r->state, sizeof r->state, "drained"); // the leader selects both
+	}
 	query_filter_set_text(r->from.name, sizeof r->from.name, json_get_text(args, "cursor"));
 	if (strcmp(r->from.name, json_get_text(args, "cursor")) != 0)
 		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");

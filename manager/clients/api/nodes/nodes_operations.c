@@ -49,10 +49,12 @@ static const struct shape shapes[] = {
 	  "flows: integer, flow_capacity: integer, rx_packets: integer (From the uplink), "
 	  "vm_packets: integer (From and to its VMs), handed_over_packets: integer}",
 	  "A thread of an agent, and its load." },
+	{ "DrainState", "'draining'|'drained'|'evacuated'|null",
+	  "The state of a host's or server's drain. It is `draining` while connections are left." },
 	{ "Host",
 	  "{...Node, vms: integer, flows: integer|null, reach: string|null, reach_text: string, "
 	  "muxes: {reaching: integer, small_packets_only: integer, not_reaching: integer}, gone: HostGone|null, "
-	  "outside?: HostOutside|null, drain: 'drained'|'evacuated'|null, grant?: HostGrant (Not in lists), "
+	  "outside?: HostOutside|null, drain: DrainState, grant?: HostGrant (Not in lists), "
 	  "added_prefixes?: [string] (For its VMs, beside those of its configuration. Not in lists), "
 	  "workers?: [HostWorker] (With the counters, if it has several), bgp?: [MuxSession]}",
 	  "A host with its agent." },
@@ -74,13 +76,13 @@ static const struct shape shapes[] = {
 	  "end: 'drained'|null (Set once it has withdrawn its routes)}",
 	  "The progress of a mux's drain." },
 	{ "HostDrain",
-	  "{host: string, drained: boolean, drain: 'drained'|'evacuated'|null, since: time|null, ...HostLeft, "
+	  "{host: string, drained: boolean, drain: DrainState, since: time|null, ...HostLeft, "
 	  "dips: [DipDrain], left: integer|null (Connections; null if the host does not say), end: DrainEnd}",
 	  "The progress of a host's drain." },
 	{ "Server",
 	  "{name: string, address: address, roles: [string], state: 'up'|'degraded'|'down', "
 	  "silent: [string] (The roles that do not answer), manager: 'leader'|'voter'|'standby'|'joining'|'leaving'|null, "
-	  "drained: 'all'|'host'|'mux'|null, "
+	  "drained: 'all'|'host'|'mux'|null (The roles that have a drain), drain: DrainState, "
 	  "holds: [{vip: address, name: string|null}] (Up to 256 of the VIPs for which it answers ARP or ND), "
 	  "n_held: integer, cut_off?: boolean (It alone answers, and has lost its network, so the others may be up)}",
 	  "A mux and a host of one name, or one of the two, with the manager at its address." },

@@ -3,6 +3,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/scope.h"
+#include "common/model/node_state.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/node_json.h"
@@ -57,6 +58,14 @@ static const char *describe_drain(const struct store *state, const struct node_i
 	return host != nullptr && !is_host_drained ? "mux" : "all";
 }
 
+static const char *describe_progress(const struct node_status *mux, const struct node_status *host)
+{
+	const char *of_host = host != nullptr ? host_drain_state(host->census.drain, host) : nullptr;
+	if (mux != nullptr && node_state_parse(mux->state) == NODE_DRAINING)
+		return "draining";
+	return of_host != nullptr ? of_host : "drained";
+}
+
 static json_t *make_held(const struct store *state, const struct node_status *mux)
 {
 	json_t *held = json_array();
@@ -75,6 +84,8 @@ static json_t *make_server(const struct api_call *call, const struct cluster_vie
 	const struct node_info *mux = store_lookup_mux(state, node->name);
 	const struct node_info *host = store_lookup_host(state, node->name);
 	const struct node_status *mux_status = node_list_lookup(&call->nodes, ROLE_MUX, node->name);
+	const struct node_status *host_status = node_list_lookup(&call->nodes, ROLE_AGENT, node->name);
+	const char *drained = describe_drain(state, mux, host);
 	const struct replica_view *manager = server_quorum_member(view, lost_server_manager_of(state, node));
 	struct server_parts p = { json_array(), json_array() };
 	if (manager != nullptr)
@@ -82,10 +93,11 @@ static json_t *make_server(const struct api_call *call, const struct cluster_vie
 	if (mux != nullptr)
 		add_role(&p, "mux", node_answers(mux_status));
 	if (host != nullptr)
-		add_role(&p, "agent", node_answers(node_list_lookup(&call->nodes, ROLE_AGENT, node->name)));
-	return json_pack("{s:s, s:o, s:o, s:s, s:o, s:s?, s:s?, s:o, s:i}", "name", node->name, "address",
+		add_role(&p, "agent", node_answers(host_status));
+	return json_pack("{s:s, s:o, s:o, s:s, s:o, s:s?, s:s?, s:s?, s:o, s:i}", "name", node->name, "address",
 	                 json_from_addr(&node->addr), "roles", p.roles, "state", describe_state(&p), "silent", p.silent,
-	                 "manager", describe_manager(view, manager), "drained", describe_drain(state, mux, host), "holds",
+	                 "manager", describe_manager(view, manager), "drained", drained, "drain",
+	                 drained != nullptr ? describe_progress(mux_status, host_status) : nullptr, "holds",
 	                 make_held(state, mux_status), "n_held",
 	                 mux_status != nullptr ? (int)mux_status->announce.held_vips : 0);
 }

@@ -171,6 +171,25 @@ static int list_suspects(struct gathering *g, struct api_call *call)
 	return code == 0 ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 }
 
+// A brief status lacks the DIPs, whose connections show whether a host is still draining.
+static void add_dips_of_drained(struct api_call *call)
+{
+	const struct nodes_request which = { .role = ROLE_AGENT, .detail = DETAIL_NONZERO, .state = "drained" };
+	SCOPED(node_list_fini) struct node_list drained = {};
+	for (struct node_status *host = call->nodes.items; host < call->nodes.items + call->nodes.n; host++) {
+		if (host->census.drain != HOST_DRAINED || host->n_dips > 0)
+			continue;
+		if (drained.n == 0 && client_list_nodes(call->client, &which, &drained, &(struct error){}) != 0)
+			return;
+		struct node_status *full = (struct node_status *)node_list_lookup(&drained, ROLE_AGENT, host->name);
+		if (full != nullptr) {
+			memory_free(host->dips);
+			host->dips = TAKE(full->dips);
+			host->n_dips = TAKE(full->n_dips);
+		}
+	}
+}
+
 static int ask_leader(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	struct status_facts *facts = &g->facts;
@@ -193,6 +212,7 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	TRY(list_suspects(g, call));
 	if (facts->live != nullptr)
 		return 0;
+	add_dips_of_drained(call);
 	get_events(g, call);
 	get_networks(g, call, extent);
 	return 0;

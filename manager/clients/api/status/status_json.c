@@ -5,6 +5,7 @@
 
 #include "common/base/scope.h"
 #include "common/model/schema.h"
+#include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
@@ -112,7 +113,7 @@ static void describe_hosts(json_t *hosts, const struct status_facts *facts, cons
 {
 	json_t *drained = json_object();
 	for (uint32_t i = 0; i < facts->nodes->n; i++) {
-		const char *drain = host_drain_name(facts->nodes->items[i].census.drain);
+		const char *drain = host_drain_state(facts->nodes->items[i].census.drain, &facts->nodes->items[i]);
 		if (drain != nullptr)
 			json_object_set_new(drained, facts->nodes->items[i].name, json_string(drain));
 	}

@@ -142,37 +142,32 @@ static const char *format_left(const json_t *drain, const char *unknown, char bu
 	return json_given(drain, "left") != nullptr ? buf : unknown;
 }
 
-// Sets "end" and "left" in `drain`. If `host` is not NULL, a DIP that has left that host counts as having no
-// connections. Returns false if the drain was taken back.
-static bool poll_dip(struct cli *cli, const char *host, json_t *drain)
-{
-	json_t *args = json_copy(drain);
-	node_keep_fields(args, "dip vip version");
-	json_auto_t *progress = node_poll(cli, "address.progress", args);
-	if (progress != nullptr && host != nullptr && strcmp(json_get_text(progress, "host"), host) != 0)
-		json_object_update_new(progress, json_pack("{s:b, s:s, s:i}", "drained", true, "end", "empty", "left", 0));
-	json_object_set_new(
-		drain, "end", json_string(json_given(progress, "end") != nullptr ? json_get_text(progress, "end") : "timeout"));
-	json_object_set_new(drain, "left", json_pack("O?", json_object_get(progress, "left")));
-	return progress == nullptr || json_get_flag(progress, "drained");
-}
-
-// `drain` has "dip", "vip" and "version". The time of --wait counts from `began_ms`.
-static enum status wait_for_dip(struct cli *cli, const char *host, uint64_t began_ms, json_t *drain)
+// Polls the progress of a DIP's or a host's drain until it ends or --wait is over, and sets "end" and "left" in `drain`.
+// It succeeds only if no connection is left.
+static enum status wait_for_connections(struct cli *cli, const char *operation, json_t *args, const char *target,
+                                        json_t *drain)
 {
 	char text[LINE_BYTES];
 	char line[LINE_BYTES];
 	char shown[LINE_BYTES] = "";
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, DIP_PAUSE_MS, cli->options->wait_ms);
-	polling.began_ms = began_ms;
-	while (poll_dip(cli, host, drain)) {
+	do {
+		json_auto_t *progress = node_poll(cli, operation, json_copy(args));
+		if (progress != nullptr && !json_get_flag(progress, "drained")) {
+			cli_complain("%s drain: %s is no longer drained", cli->command->noun, target);
+			return STATUS_REFUSED;
+		}
+		const char *end = json_given(progress, "end") != nullptr ? json_get_text(progress, "end") : "timeout";
+		json_object_update_new(drain, json_pack("{s:s, s:O?}", "end", end, "left", json_object_get(progress, "left")));
 		text_format(line, sizeof line, "connections left: %s", format_left(drain, "-", text));
 		print_if_new(cli, line, shown);
-		if (!has_end(drain, "timeout") || !polling_pause(&polling))
-			return STATUS_DONE;
-	}
-	cli_complain("%s drain: %s is no longer drained", host != nullptr ? "host" : "dip", format_target(drain, text));
-	return STATUS_REFUSED;
+	} while (has_end(drain, "timeout") && polling_pause(&polling));
+	if (json_given(drain, "left") != nullptr && json_get_number(drain, "left") == 0 && !has_end(drain, "timeout"))
+		return STATUS_DONE;
+	text_format(line, sizeof line, "%u s", cli->options->wait_ms / 1000);
+	cli_complain("%s drain: %s has %s connections left after %s, and keeps draining", cli->command->noun, target,
+	             format_left(drain, "an unknown number of", text), has_end(drain, "timeout") ? line : "the drain time");
+	return STATUS_UNREACHABLE;
 }
 
 // Agents count a DIP's connections of all VIPs together, so waiting makes sense only if no other VIP gives it new ones.
@@ -196,18 +191,12 @@ static enum status check_can_wait(struct cli *cli)
 	return STATUS_DONE;
 }
 
-static enum status wait_and_report(struct cli *cli, json_t *drain)
+static enum status wait_for_dip(struct cli *cli, json_t *drain)
 {
-	char text[2][LINE_BYTES];
-	if (wait_for_dip(cli, nullptr, clock_ms(CLOCK_MONOTONIC), drain) != STATUS_DONE)
-		return STATUS_REFUSED;
-	if (has_end(drain, "drain-time-passed") && !cli->options->is_json)
-		printf("the drain time has passed; connections left: %s\n", format_left(drain, "-", text[0]));
-	if (!has_end(drain, "timeout"))
-		return STATUS_DONE;
-	cli_complain("dip drain: %s has %s connections left after %u s, and stays drained", format_target(drain, text[0]),
-	             format_left(drain, "an unknown number of", text[1]), cli->options->wait_ms / 1000);
-	return STATUS_UNREACHABLE;
+	char target[LINE_BYTES];
+	json_auto_t *args = json_copy(drain);
+	node_keep_fields(args, "dip vip version");
+	return wait_for_connections(cli, "address.progress", args, format_target(drain, target), drain);
 }
 
 enum status drain_dip(struct cli *cli, const char *operand)
@@ -221,8 +210,10 @@ enum status drain_dip(struct cli *cli, const char *operand)
 	if (result == nullptr)
 		return status;
 	print_change(cli, "dip", "drained", result);
+	if (!cli->options->is_json)
+		print_warnings(json_object_get(result, "warnings"));
 	if (waits)
-		status = wait_and_report(cli, result);
+		status = wait_for_dip(cli, result);
 	print_final_json(cli, status != STATUS_REFUSED, result);
 	return status;
 }
@@ -239,28 +230,6 @@ enum status undrain_dip(struct cli *cli, const char *operand)
 
 // ---- hosts ----
 
-// All DIPs drain at the same time, so waiting for one after the other takes as long as the slowest.
-static enum status wait_for_dips(struct cli *cli, const char *host, json_t *report)
-{
-	const uint64_t began_ms = clock_ms(CLOCK_MONOTONIC);
-	const json_t *dips = json_object_get(report, "draining");
-	json_object_set_new(report, "end", json_string("empty"));
-	for (size_t i = 0; i < json_array_size(dips) && !has_end(report, "timeout"); i++) {
-		json_auto_t *drain =
-			json_pack("{s:O, s:O}", "dip", json_array_get(dips, i), "version", json_object_get(report, "version"));
-		if (!cli->options->is_json)
-			printf("waiting for %s\n", member_name_of_field(drain, "dip"));
-		const enum status status = wait_for_dip(cli, host, began_ms, drain);
-		if (status != STATUS_DONE) {
-			json_object_del(report, "end");
-			return status;
-		}
-		if (!has_end(drain, "empty"))
-			json_object_set(report, "end", json_object_get(drain, "end"));
-	}
-	return STATUS_DONE;
-}
-
 static enum status wait_for_host(struct cli *cli, const char *host, json_t *report)
 {
 	if (json_array_size(json_object_get(report, "serving")) > 0) {
@@ -269,16 +238,11 @@ static enum status wait_for_host(struct cli *cli, const char *host, json_t *repo
 			host);
 		return STATUS_REFUSED;
 	}
-	if (wait_for_dips(cli, host, report) != STATUS_DONE)
-		return STATUS_REFUSED;
-	if (has_end(report, "timeout")) {
-		cli_complain("host drain: %s may still have connections after %u s, and stays drained", host,
-		             cli->options->wait_ms / 1000);
-		return STATUS_UNREACHABLE;
-	}
-	if (!cli->options->is_json)
-		puts(has_end(report, "empty") ? "no connection is left" : "the drain time has passed");
-	return STATUS_DONE;
+	json_auto_t *args = json_pack("{s:s, s:O}", "name", host, "version", json_object_get(report, "version"));
+	const enum status status = wait_for_connections(cli, "host.progress", args, host, report);
+	if (status == STATUS_DONE && !cli->options->is_json)
+		puts("no connection is left");
+	return status;
 }
 
 enum status drain_host(struct cli *cli, const char *host)

@@ -39,6 +39,8 @@ void server_print_list(const json_t *servers)
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		json_t *row = json_array_get(rows, i);
 		json_object_set_new(row, "holds", name_held_vips(row));
+		if (strcmp(json_get_text(row, "drain"), "draining") == 0)
+			json_object_set(row, "drained", json_object_get(row, "drain"));
 		if (is_cut_off)
 			json_object_set_new(row, "state", json_string(json_get_flag(row, "cut_off") ? "cut-off" : "unknown"));
 	}
@@ -133,13 +135,10 @@ static enum status wait_for_server(struct cli *cli, const char *name, json_t *re
 // Prints the end of a drain. After a forced drain, the last backend of an endpoint still gets new connections.
 static void print_ready(const char *name, const json_t *report)
 {
-	const uint64_t n_left = json_get_number(report, "left");
 	if (json_array_size(json_object_get(report, "serving")) > 0)
 		printf("%s is ready for a reboot, but a VIP still depends on it, and that VIP's clients will fail\n", name);
-	else if (n_left == 0)
-		printf("%s is ready for a reboot\n", name);
 	else
-		printf("%s is ready for a reboot, which ends its remaining connections: %" PRIu64 "\n", name, n_left);
+		printf("%s is ready for a reboot\n", name);
 }
 
 enum status server_drain(struct cli *cli, const char *name)
