@@ -29,6 +29,20 @@ static bool may_ask(const struct api_call *call)
 	return credentials_certificate(call->managers->credentials)->identity.role != IDENTITY_AGENT;
 }
 
+// Warns of the endpoints that the policy's groups block. A policy applies to all addresses of the VM's NIC.
+static void warn_of_blocked(struct api_call *call, const struct dip_info *dip, const struct dip_policy *policy,
+                            json_t *result)
+{
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	int code = addr_list_append(&dips, &dip->dip);
+	for (uint32_t i = 0; code == 0 && nic_rules_apply(&call->state) && i < call->state.dips.n; i++) {
+		const struct dip_info *other = store_dip(&call->state, i);
+		if (strcmp(other->host, dip->host) == 0 && strcmp(other->interface, dip->interface) == 0)
+			code = addr_list_append(&dips, &other->dip);
+	}
+	blocked_endpoints_add_of_policy(call->client, policy, &dips, result);
+}
+
 // ---- attaching ----
 
 // Asks the host whether it needs the interface for itself. A host that is not connected checks the interface when it
@@ -163,6 +177,8 @@ static int submit_attachment(struct api_call *call, const json_t *args, enum mov
 		warn_of_omissions(&call->state, &a, args, *ret_result);
 	if (step != MOVE_PREPARE)
 		address_warn_of_route(call, store_lookup_address(&call->state, &dip->dip), dip->host, *ret_result);
+	if (a.n > 1 && may_ask(call))
+		warn_of_blocked(call, dip, a.changes[1].policy, *ret_result);
 	return 0;
 }
 
@@ -374,8 +390,7 @@ static int submit_policy(struct api_call *call, const json_t *args, const struct
 	json_object_set_new(*ret_result, "warnings",
 	                    plan_add_lost(has_groups ? warn_of_other_dips(&call->state, dip) : json_array(), &lost));
 	warn_of_lost_groups(call, store_lookup_policy(&call->state, &dip->dip), put->policy, *ret_result);
-	if (!s.terms.is_dry_run)
-		blocked_endpoints_add(call->client, key, *ret_result);
+	warn_of_blocked(call, dip, put->policy, *ret_result);
 	return 0;
 }
 

@@ -49,7 +49,7 @@ static int add_plan(struct api_call *call, struct target *t, json_t *result)
 	return 0;
 }
 
-int addresses_drain(struct api_call *call, json_t *args, json_t **ret_result)
+static int submit_drain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct target t;
 	TRY(read_target(call, args, &t));
@@ -58,6 +58,11 @@ int addresses_drain(struct api_call *call, json_t *args, json_t **ret_result)
 	TRY(api_submit(call, args, &s));
 	*ret_result = make_result(&s, "drained", &t);
 	return s.terms.is_dry_run ? add_plan(call, &t, *ret_result) : 0;
+}
+
+int addresses_drain(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return drain_plan_run(call, args, submit_drain, ret_result);
 }
 
 int addresses_show_drain(struct api_call *call, json_t *args, json_t **ret_result)

@@ -1,7 +1,9 @@
 #include "manager/clients/api/addresses/drain_plan.h"
 
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/value_text.h"
+#include "manager/clients/api/base/warnings.h"
 #include "manager/clients/api/facts/dip_health.h"
 
 void drain_plan_begin(json_t *result)
@@ -12,10 +14,12 @@ void drain_plan_begin(json_t *result)
 void drain_plan_add(json_t *result, const struct ip_addr *vip, const char *endpoint, json_t *text)
 {
 	json_t *n = json_object_get(result, "n_without_capacity");
-	if (json_integer_value(n) < DRAIN_LOSSES_MAX)
+	if (json_integer_value(n) < DRAIN_LOSSES_MAX) {
 		json_array_append_new(
 			json_object_get(result, "without_capacity"),
 			json_pack("{s:o, s:s?, s:O}", "vip", json_from_addr(vip), "endpoint", endpoint, "text", text));
+		warnings_append(result, json_incref(text));
+	}
 	json_integer_set(n, json_integer_value(n) + 1);
 	json_decref(text);
 }
@@ -49,4 +53,18 @@ void drain_plan_add_endpoints(json_t *result, const struct store *state, const s
 			               json_sprintf("endpoint \"%s\" of VIP %s has no other backend that can take new connections",
 			                            e->name, IP_ADDR_TEXT(&vip->vip)));
 	}
+}
+
+int drain_plan_run(struct api_call *call, json_t *args, edit_fn *drain, json_t **ret_result)
+{
+	json_auto_t *plan = nullptr;
+	if (!json_get_flag(args, "dry_run")) {
+		json_auto_t *own = json_copy(args);
+		json_object_set_new(own, "dry_run", json_true());
+		(void)drain(call, own, &plan); // the right to drain does not need the right to read
+		call->err = (struct error){};
+	}
+	TRY(drain(call, args, ret_result));
+	warnings_merge(*ret_result, json_object_get(plan, "warnings"));
+	return 0;
 }

@@ -4,6 +4,7 @@
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/api/addresses/attachment.h"
 #include "manager/clients/api/names/vm_lookup.h"
+#include "manager/clients/api/plan/blocked_endpoints.h"
 #include "manager/clients/rpc/network_cache.h"
 #include "manager/clients/documents/network_json.h"
 
@@ -50,6 +51,19 @@ static int keep_protections(struct api_call *call, const json_t *args, struct at
 	return 0;
 }
 
+// A host's certificate may not ask for groups or VIPs.
+static void warn_of_blocked(struct api_call *call, const struct attachment *a, const struct submission *s,
+                            json_t *result)
+{
+	struct ip_addr addrs[2];
+	struct addr_list dips = { .capacity = 2, .items = addrs };
+	for (int i = 0; i < 2; i++)
+		if (!ip_addr_is_unspecified(&s->members[i].dip))
+			addrs[dips.n++] = s->members[i].dip;
+	if (a->n > 1 && credentials_certificate(call->managers->credentials)->identity.role != IDENTITY_AGENT)
+		blocked_endpoints_add_of_policy(call->client, a->changes[1].policy, &dips, result);
+}
+
 static int submit_step(struct api_call *call, const json_t *args, enum move_step step, const char *what,
                        json_t **ret_result)
 {
@@ -69,6 +83,7 @@ static int submit_step(struct api_call *call, const json_t *args, enum move_step
 		return code;
 	*ret_result = submission_result(&s, what, attachment_make_member(args, s.members));
 	attachment_warn_of_name(&a, json_get_text(args, "network"), *ret_result);
+	warn_of_blocked(call, &a, &s, *ret_result);
 	return 0;
 }
 

@@ -9,6 +9,7 @@
 #include "manager/clients/api/base/acks.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/base/server_names.h"
+#include "manager/clients/api/base/warnings.h"
 
 enum { ITEM_BYTES_MAX = 128 << 10 }; // as for a word of a command line
 
@@ -177,6 +178,9 @@ int operation_run(const struct operation *op, struct api_call *call, json_t *arg
 		return code;
 	if (result == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	warnings_merge(result, json_object_get(json_object_get(result, "plan"), "warnings"));
+	if (json_get_flag(result, "dry_run"))
+		warnings_append(result, json_incref(json_object_get(json_object_get(result, "schema"), "text")));
 	if (json_get_number(args, "wait") != 0 && !json_get_flag(args, "dry_run"))
 		TRY(acks_wait(call->client, json_get_number(result, "version"), (uint32_t)json_get_number(args, "wait") * 1000,
 		              result, &call->err));

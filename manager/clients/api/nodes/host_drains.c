@@ -7,6 +7,7 @@
 #include "common/model/value_text.h"
 #include "manager/clients/api/addresses/address_fetch.h"
 #include "manager/clients/api/addresses/drain_plan.h"
+#include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/nodes.h"
 #include "manager/core/state/drains.h"
 
@@ -197,18 +198,21 @@ static int try_drain(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	TRY(set_drain(call, args, host, evacuates && host->drain != HOST_DRAINED ? HOST_EVACUATED : HOST_DRAINED, &s));
 	const struct object_key key = object_key_of(OBJECT_HOST, host);
-	json_t *warnings = json_array();
+	json_auto_t *warnings = json_array();
 	int code = evacuates ? evacuate_dips(call, args, host->name, &s, warnings) : 0;
 	*ret_result = node_make_change(&s, evacuates ? "evacuated" : "drained", &key);
-	if (code == 0)
-		code = add_effects(call, args, evacuates ? nullptr : warnings, *ret_result);
-	json_object_set_new(*ret_result, "warnings", warnings);
-	return code;
+	json_object_set(*ret_result, "warnings", warnings);
+	return code == 0 ? add_effects(call, args, evacuates ? nullptr : warnings, *ret_result) : code;
+}
+
+static int submit_drain(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_drain, ret_result);
 }
 
 int nodes_drain_host(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return edit_run(call, args, try_drain, ret_result);
+	return drain_plan_run(call, args, submit_drain, ret_result);
 }
 
 // Puts the host back in service. A stored evacuation may consist of nothing but the drains of the DIPs, with the host
@@ -242,8 +246,9 @@ int nodes_undrain_host(struct api_call *call, json_t *args, json_t **ret_result)
 static json_t *make_progress(const struct drain_facts *facts, const struct node_info *host,
                              const struct addr_list *dips)
 {
-	json_t *result = json_pack("{s:s, s:b, s:s?, s:o}", "host", host->name, "drained", host->drain != HOST_IN_SERVICE,
-	                           "drain", host_drain_name(host->drain), "since", json_from_time(host->drained_since_ms));
+	json_t *result =
+		json_pack("{s:s, s:b, s:s?, s:o}", "host", host->name, "drained", host->drain != HOST_IN_SERVICE, "drain",
+	              host_drain_state(host->drain, facts->host), "since", json_from_time(host->drained_since_ms));
 	put_left(result, facts->state, host->name, nullptr);
 	const bool can_end = host->drain != HOST_IN_SERVICE && json_array_size(json_object_get(result, "serving")) == 0;
 	enum drain_end worst = can_end ? DRAIN_EMPTY : DRAIN_GOES_ON;

@@ -3,6 +3,7 @@
 
 #include "common/base/scope.h"
 #include "common/model/value_text.h"
+#include "manager/clients/api/base/warnings.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/announced.h"
@@ -141,13 +142,8 @@ static bool has_advertisements(struct api_call *call)
 static void warn_of_stranded_vips(struct api_call *call, const char *name, json_t *result)
 {
 	json_t *plan = json_object();
-	if (has_advertisements(call) && add_plan(call, name, plan) == 0) {
-		const json_t *losses = json_object_get(plan, "without_capacity");
-		if (json_array_size(losses) > 0)
-			json_object_set_new(result, "warnings", json_array());
-		for (size_t i = 0; i < json_array_size(losses); i++)
-			json_array_append(json_object_get(result, "warnings"), json_object_get(json_array_get(losses, i), "text"));
-	}
+	if (has_advertisements(call) && add_plan(call, name, plan) == 0)
+		warnings_merge(result, json_object_get(plan, "warnings"));
 	call->err = (struct error){};
 	json_decref(plan);
 }

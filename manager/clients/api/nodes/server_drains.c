@@ -88,7 +88,6 @@ static int plan_drain(struct api_call *call, const struct server_facts *f, struc
 	if (f->step == QUORUM_TRANSFER || (f->has_mux && !f->is_drained))
 		all->is_unchanged = false;
 	json_t *warnings = json_object_get(plan, "warnings");
-	json_array_extend(warnings, json_object_get(plan, "risks"));
 	if (f->step == QUORUM_NEEDS)
 		json_array_append_new(warnings, json_sprintf("no other manager can take over, so nothing can be changed while "
 		                                             "%s is down; see `anantactl cluster status`",
@@ -160,15 +159,17 @@ int nodes_undrain_server(struct api_call *call, json_t *args, json_t **ret_resul
 
 // ---- progress ----
 
-// Returns true if the drain of a host or mux has ended. A DIP that the managers could not drain keeps getting
-// connections, so it is not waited for.
+// Returns true if the drain of a mux has ended, or if no connection is left on a host. A DIP that the managers could not
+// drain may get new connections at any time, so only its present ones count.
 static bool has_ended(const json_t *part)
 {
 	const json_t *dips = json_object_get(part, "dips");
 	for (size_t i = 0; i < json_array_size(dips); i++)
 		if (json_get_flag(json_array_get(dips, i), "drained") && json_given(json_array_get(dips, i), "end") == nullptr)
 			return false;
-	return dips != nullptr || json_given(part, "end") != nullptr;
+	if (dips == nullptr)
+		return json_given(part, "end") != nullptr;
+	return json_given(part, "left") != nullptr && json_get_number(part, "left") == 0;
 }
 
 static int add_progress(struct api_call *call, json_t *args, const char *role, edit_fn *operation, json_t *result)

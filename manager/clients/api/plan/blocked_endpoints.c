@@ -6,6 +6,7 @@
 #include "common/base/sorted.h"
 #include "common/model/value_text.h"
 #include "common/packet/headers.h"
+#include "manager/clients/api/base/warnings.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/clients/documents/json_values.h"
 
@@ -163,6 +164,8 @@ static void put_blocked_endpoints(struct review *r, json_t *document)
 		for (uint32_t k = 0; k < vip->n_endpoints; k++)
 			evaluate_endpoint(r, vip, &vip->endpoints[k], list);
 	}
+	for (size_t i = 0; i < json_array_size(list); i++)
+		warnings_append(document, json_incref(json_object_get(json_array_get(list, i), "text")));
 	if (json_array_size(list) > 0)
 		json_object_set(document, "blocked_endpoints", list);
 }
@@ -171,10 +174,7 @@ void blocked_endpoints_add(struct client *c, struct object_key changed, json_t *
 {
 	SCOPED(review_fini) struct review r = { .client = c };
 	r.is_failed = !fetch_any_group(&r);
-	if (changed.kind == OBJECT_VIP)
-		add_address(&r, &r.vips, &changed.addr);
-	else
-		add_address(&r, changed.kind == OBJECT_GROUP ? &r.groups : &r.dips, &changed.addr);
+	add_address(&r, changed.kind == OBJECT_VIP ? &r.vips : &r.groups, &changed.addr);
 	fetch_objects(&r, query_addr(changed.kind, QUERY_KEY, &changed.addr, WITH_DIPS | WITH_GROUPS));
 	fetch_members(&r);
 	fetch_vips_of_dips(&r);
@@ -218,6 +218,27 @@ void blocked_endpoints_add_of_change(struct client *c, const struct change *chan
 	assume_change(&r, copy);
 	fetch_dips_of_vips(&r);
 	fetch_members(&r);
+	fetch_vips_of_dips(&r);
+	put_blocked_endpoints(&r, document);
+}
+
+void blocked_endpoints_add_of_policy(struct client *c, const struct dip_policy *policy, const struct addr_list *dips,
+                                     json_t *document)
+{
+	SCOPED(review_fini) struct review r = { .client = c };
+	if (policy == nullptr || policy->n_groups == 0)
+		return;
+	r.is_failed = !fetch_any_group(&r);
+	for (uint32_t i = 0; i < policy->n_groups; i++)
+		fetch_objects(&r, query_addr(OBJECT_GROUP, QUERY_KEY, &policy->groups[i], 0));
+	for (uint32_t i = 0; i < dips->n; i++) {
+		struct dip_policy own = *policy;
+		own.dip = dips->items[i];
+		add_address(&r, &r.dips, &own.dip);
+		assume_change(&r, (struct change){ .key = object_key_of_addr(OBJECT_DIP_POLICY, &own.dip),
+		                                   .policy = fields_clone(&dip_policy_record, &own, sizeof own) });
+	}
+	addr_list_make_set(&r.dips);
 	fetch_vips_of_dips(&r);
 	put_blocked_endpoints(&r, document);
 }

@@ -4,6 +4,7 @@
 
 #include "common/base/prose.h"
 #include "common/io/json/fields_json.h"
+#include "manager/clients/api/base/warnings.h"
 #include "manager/clients/documents/document_diff.h"
 #include "manager/clients/documents/json_values.h"
 
@@ -23,8 +24,7 @@ int body_follow_path(json_t *document, const char *field, const char *value, str
 
 void body_add_warnings(json_t *result, json_t *warnings)
 {
-	if (json_array_size(warnings) > 0 && json_array_extend(json_object_get(result, "warnings"), warnings) != 0)
-		json_object_set(result, "warnings", warnings);
+	warnings_merge(result, warnings);
 }
 
 void body_warn(const struct record *record, const json_t *document, json_t *result)

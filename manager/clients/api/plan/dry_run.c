@@ -1,8 +1,10 @@
 #include "manager/clients/api/plan/dry_run.h"
 
+#include <stdcountof.h>
 #include <time.h>
 
 #include "common/base/scope.h"
+#include "manager/clients/api/base/warnings.h"
 #include "manager/clients/api/plan/blocked_endpoints.h"
 #include "manager/clients/api/plan/network_warnings.h"
 #include "manager/clients/api/plan/plan.h"
@@ -20,6 +22,7 @@ struct vip_plans {
 	json_t *unannounced;
 	struct list_printer *printer;
 	json_t *list;
+	json_t *warnings;
 };
 
 static bool take_vip(json_t *vip, void *user)
@@ -28,6 +31,8 @@ static bool take_vip(json_t *vip, void *user)
 	json_t *sentences = json_object_get(all->unannounced, json_get_text(vip, "vip"));
 	if (sentences != nullptr)
 		json_array_extend(json_object_get(vip, "warnings"), sentences);
+	plan_add_warnings(all->warnings, json_get_text(vip, json_given(vip, "vip") != nullptr ? "vip" : "name"),
+	                  json_incref(json_object_get(vip, "warnings")));
 	return api_list_append(all->printer, &all->list, json_incref(vip));
 }
 
@@ -51,20 +56,38 @@ static void complete_pools(struct client *c, const struct store *before, const s
 	}
 }
 
+// Gives the plan the warnings of all its objects. Those of the settings come first, because a long list is cut short.
+static void collect_warnings(json_t *plan, const json_t *of_vips)
+{
+	static const char *const lists[][2] = { { "groups", "group" }, { "networks", "network" }, { "pools", "pool" } };
+	json_auto_t *warnings = json_array();
+	json_array_extend(warnings, json_object_get(plan, "settings_warnings"));
+	for (size_t k = 0; k < countof(lists); k++) {
+		const json_t *items = json_object_get(plan, lists[k][0]);
+		for (size_t i = 0; i < json_array_size(items); i++)
+			plan_add_warnings(warnings, json_get_text(json_array_get(items, i), lists[k][1]),
+			                  json_incref(json_object_get(json_array_get(items, i), "warnings")));
+	}
+	warnings_merge(plan, warnings);
+	warnings_merge(plan, of_vips);
+}
+
 static json_t *make_plan(struct api_call *call, const struct store *after, const struct submission *s,
                          uint32_t n_unchanged)
 {
 	struct node_list hosts = {};
 	struct error err = {};
 	const bool has_hosts = client_get_hosts_of(call->client, &call->state, &hosts, &err) == 0;
+	json_auto_t *of_vips = json_array();
 	struct vip_plans vips = { unannounced_find_for_plan(call->client, &call->state, &s->changes), call->printer,
-		                      json_array() };
+		                      json_array(), of_vips };
 	json_t *plan =
 		plan_make_by(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : nullptr, take_vip, &vips);
 	node_list_fini(&hosts);
 	json_decref(vips.unannounced);
 	warn_of_networks(call->client, after, json_object_get(plan, "networks"));
 	complete_pools(call->client, &call->state, after, json_object_get(plan, "pools"));
+	collect_warnings(plan, of_vips);
 	json_object_set_new(plan, "vips", vips.list);
 	json_object_set_new(plan, "schema", schema_step_make(&s->schema));
 	return plan;

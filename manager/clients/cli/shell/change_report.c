@@ -1,9 +1,12 @@
 #include "manager/clients/cli/shell/change_report.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include "common/base/scope.h"
 #include "common/tls/credentials.h"
+#include "manager/clients/api/base/warnings.h"
+#include "manager/clients/api/table/operations.h"
 #include "manager/clients/cli/shell/ack_wait.h"
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/plan_print.h"
@@ -17,16 +20,6 @@ void print_warnings(const json_t *warnings)
 		fprintf(stderr, "warning: %s\n", member_names_in(json_string_value(json_array_get(warnings, i))));
 	if (n > WARNINGS_SHOWN)
 		fprintf(stderr, "warning: %zu more; the plan, or `-o json`, has them all\n", n - WARNINGS_SHOWN);
-}
-
-void print_blocked_endpoints(const json_t *result)
-{
-	const json_t *list = json_object_get(result, "blocked_endpoints");
-	const size_t n = json_array_size(list);
-	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
-		fprintf(stderr, "warning: %s\n", member_names_in_field(json_array_get(list, i), "text"));
-	if (n > WARNINGS_SHOWN)
-		fprintf(stderr, "warning: %zu more like this; `-o json` has all\n", n - WARNINGS_SHOWN);
 }
 
 void print_schema_raised(uint32_t schema)
@@ -47,7 +40,6 @@ void change_report_notes(const struct cli *cli, json_t *result)
 	json_object_del(result, "schema");
 	if (!cli->options->is_json)
 		print_warnings(json_object_get(result, "warnings"));
-	print_blocked_endpoints(result);
 }
 
 enum status change_report_end(struct cli *cli, json_t *result)
@@ -95,28 +87,53 @@ enum status report_change(struct cli *cli, const char *noun, const char *name, c
 	                               "warnings", warnings));
 }
 
-// Operations on documents answer with a plan, and the others only say whether they would change anything.
+void print_plan_warnings(const json_t *plan, const json_t *result)
+{
+	static const char *const lists[] = { "vips", "groups", "networks", "pools" };
+	json_auto_t *shown = json_pack("[O*]", json_object_get(json_object_get(result, "schema"), "text"));
+	json_array_extend(shown, json_object_get(plan, "settings_warnings"));
+	for (size_t k = 0; k < countof(lists); k++)
+		for (size_t i = 0; i < json_array_size(json_object_get(plan, lists[k])); i++)
+			json_array_extend(shown, json_object_get(json_array_get(json_object_get(plan, lists[k]), i), "warnings"));
+	json_auto_t *rest = warnings_subtract(json_object_get(result, "warnings"), shown);
+	print_warnings(rest);
+}
+
+// Prints the plan of an operation that has no document: the values that it would set, and its outcome.
+static void print_outcome(const struct cli *cli, const json_t *result)
+{
+	const char *noun = cli->command->noun;
+	const char *field = json_given(result, noun) == nullptr && json_given(result, "dip") != nullptr ? "dip" : noun;
+	const char *name = member_name_of_field(result, field);
+	const struct operation *op = operation_lookup(cli->command->operation);
+	plan_print_changes(json_object_get(result, "changes"));
+	for (const struct argument *a = op->arguments; json_given(result, "changes") == nullptr && a->name != nullptr; a++)
+		if (a->place == IN_BODY)
+			plan_print_value(a->name, json_given(cli->args, a->name));
+	if (json_array_size(json_object_get(result, "draining")) > 0)
+		plan_print_value("backends to drain", json_object_get(result, "draining"));
+	plan_print_value("muxes that go on", json_given(result, "muxes_left"));
+	const bool has_vip = strcmp(field, "dip") == 0 && json_given(result, "vip") != nullptr;
+	printf("plan: %s %s%swould be %s%s%s\n", field, name, name[0] != '\0' ? " " : "", json_get_text(result, "result"),
+	       has_vip ? " of " : "", has_vip ? member_name_of_field(result, "vip") : "");
+}
+
 enum status change_report_plan(const struct cli *cli, json_t *result)
 {
 	const json_t *plan = json_given(result, "plan");
 	const bool differs = strcmp(json_get_text(result, "result"), "unchanged") != 0;
 	print_schema_plan(result);
-	print_blocked_endpoints(result);
 	if (cli->options->is_json) {
 		cli_print_json(result);
 		return differs ? STATUS_CHANGES : STATUS_DONE;
 	}
-	if (plan != nullptr) {
+	print_plan_warnings(plan, result);
+	if (plan != nullptr)
 		plan_print(plan);
-	} else {
-		plan_print_changes(json_object_get(result, "changes"));
-		print_warnings(json_object_get(result, "warnings"));
-		const json_t *losses = json_object_get(result, "without_capacity");
-		for (size_t i = 0; json_given(result, "mux") != nullptr && i < json_array_size(losses); i++)
-			fprintf(stderr, "warning: %s\n", json_get_text(json_array_get(losses, i), "text"));
-		printf("plan: `%s` would %s\n", COMMAND_NAME_TEXT(cli->command),
-		       differs ? "be accepted, and make its change" : "change nothing");
-	}
+	else if (differs)
+		print_outcome(cli, result);
+	else
+		printf("plan: `%s` would change nothing\n", COMMAND_NAME_TEXT(cli->command));
 	json_decref(result);
 	return differs ? STATUS_CHANGES : STATUS_DONE;
 }

@@ -23,7 +23,7 @@ enum status report_change(struct cli *cli, const char *noun, const char *name, c
 // that is the output format. It frees the result.
 enum status change_report_end(struct cli *cli, json_t *result);
 
-// Prints "schema", "warnings" and "blocked_endpoints" on stderr, as far as the output format wants them there.
+// Prints "schema" and "warnings" on stderr, as far as the output format wants them there.
 void change_report_notes(const struct cli *cli, json_t *result);
 
 // Prints and frees the result of a dry run. Returns STATUS_CHANGES if the command would change something.
@@ -37,7 +37,8 @@ bool cli_only_previews(const struct cli *cli);
 void change_report_refused_plan(struct error *err);
 
 void print_warnings(const json_t *warnings);
-void print_blocked_endpoints(const json_t *result);
+// Prints the warnings of a dry run's result that plan_print and print_schema_plan do not show. The plan may be NULL.
+void print_plan_warnings(const json_t *plan, const json_t *result);
 // Reports on stderr that the cluster is now at this schema. It prints nothing for 0.
 void print_schema_raised(uint32_t schema);
 // Prints a warning on stderr if the planned change would raise the schema.

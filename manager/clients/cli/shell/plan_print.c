@@ -126,6 +126,20 @@ static void print_network(const json_t *network)
 	print_lines(network, "warnings", "warning:", as_it_is);
 }
 
+void plan_print_value(const char *title, const json_t *value)
+{
+	if (value == nullptr)
+		return;
+	printf("  %s: ", title);
+	if (!json_is_array(value))
+		print_value(value, member_names_in);
+	for (size_t i = 0; i < json_array_size(value); i++) {
+		fputs(i > 0 ? ", " : "", stdout);
+		print_value(json_array_get(value, i), member_names_in);
+	}
+	puts(json_is_array(value) && json_array_size(value) == 0 ? "none" : "");
+}
+
 void plan_print_changes(const json_t *changes)
 {
 	char line[DOCUMENT_CHANGE_BYTES];

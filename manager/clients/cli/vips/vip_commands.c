@@ -25,8 +25,7 @@ static json_t *make_path(const struct vip_config *vip)
 
 // Takes the VIP.
 static enum status vip_submit(struct cli *cli, struct vip_config *vip, const struct omitted_probes *omitted,
-                              const struct omitted_protections *protections,
-                              json_t **ret_result)
+                              const struct omitted_protections *protections, json_t **ret_result)
 {
 	struct api_call call;
 	json_t *args = json_pack("{s:o, s:o, s:b}", "vip", make_path(vip), "document", vip_json_make(vip), "take_over",

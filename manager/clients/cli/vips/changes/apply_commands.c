@@ -71,9 +71,8 @@ enum status report_plan(const struct cli *cli, json_t *result)
 	json_t *plan = json_object_get(result, "plan");
 	const enum status status = plan_has_change(plan) ? STATUS_CHANGES : STATUS_DONE;
 	print_schema_plan(plan);
-	print_blocked_endpoints(plan);
 	if (!cli->options->is_json)
-		print_warnings(json_object_get(plan, "warnings"));
+		print_plan_warnings(plan, plan);
 	if (cli->options->is_json)
 		cli_print_json(json_incref(plan));
 	else
