@@ -40,7 +40,9 @@ static void restore_version(const struct vip_config *now, const struct vip_confi
 	*vip = *then;
 	if (now == nullptr)
 		return;
-	memcpy(vip->name, now->name, sizeof vip->name);
+	// An owner finds its VIPs by their names, and a VIP of a pool needs one.
+	if (strcmp(then->owner, now->owner) != 0 || (then->name[0] == '\0' && now->pool[0] != '\0'))
+		memcpy(vip->name, now->name, sizeof vip->name);
 	memcpy(vip->pool, now->pool, sizeof vip->pool);
 	memcpy(vip->owner, now->owner, sizeof vip->owner);
 }

@@ -198,6 +198,8 @@ void versions_query_edit(struct peer *p, uint64_t request_id, const struct vip_e
 	}
 	struct command_terms terms = { .expects = { .n = 1, .capacity = 1, .items = &expect },
 		                           .is_dry_run = edit->is_dry_run };
+	const struct vip_config *now = store_lookup_vip(&state->store, vip);
+	terms.takes_over = now != nullptr && !change.is_delete && strcmp(now->name, change.vip->name) != 0; // a rollback
 	struct change_list changes = { .n = 1, .capacity = 1, .items = &change };
 	account_charge_bytes(p->account, share_document_bytes(change.vip, NULL));
 	// The commands that were in flight when this request came have finished (peers/shares.c).

@@ -3,6 +3,9 @@
 #include <inttypes.h>
 
 #include "common/base/scope.h"
+#include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
+#include "common/model/stored_causes.h"
 #include "common/tls/person.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
@@ -22,6 +25,81 @@ json_t *versions_make(const struct client *c, const struct vip_version_list *lis
 		uncertain_time_mark(json_array_get(array, list->n - i), &uncertain, v->time_ms, v->time_ms);
 	}
 	return array;
+}
+
+bool versions_has_backend(const struct vip_config *vip, const struct ip_addr *dip)
+{
+	for (uint32_t i = 0; vip != nullptr && i < vip->n_endpoints; i++)
+		if (endpoint_lookup_dip(&vip->endpoints[i], dip) != nullptr)
+			return true;
+	return false;
+}
+
+// Inserts a drain or its end, newest first, unless the list has it already.
+static void add_drain(json_t *drains, const struct ip_addr *dip, uint64_t time_ms, bool begins)
+{
+	json_auto_t *drain = json_pack("{s:o, s:o, s:s}", "time", json_from_time(time_ms), "dip", json_from_addr(dip),
+	                               "action", begins ? "drain" : "undrain");
+	size_t at = 0;
+	while (at < json_array_size(drains) &&
+	       strcmp(json_get_text(json_array_get(drains, at), "time"), json_get_text(drain, "time")) > 0)
+		at++;
+	for (size_t i = at; i < json_array_size(drains); i++)
+		if (json_equal(json_array_get(drains, i), drain))
+			return;
+	json_array_insert(drains, at, drain);
+}
+
+// Lists the drains of the VIP's backends from `v` until `until_ms`. The marks add the drains that have outlasted their
+// events.
+static json_t *list_drains(const struct vip_version *v, uint64_t until_ms, const struct event_list *events,
+                           const struct store *marks)
+{
+	json_t *drains = json_array();
+	for (const struct cluster_event *e = events->items; e < events->items + events->n; e++) {
+		struct ip_addr vip = v->vip;
+		const bool begins = event_is(e, EVENT_DIP_DRAINED);
+		if ((!begins && !event_is(e, EVENT_DIP_UNDRAINED)) || e->time_ms < v->time_ms || e->time_ms >= until_ms)
+			continue;
+		const struct ip_addr dip = event_object_of(e).addr;
+		(void)cause_read_vip_of_dip_event(e->cause, &vip);
+		if (ip_addr_equal(&vip, &v->vip) && versions_has_backend(v->config, &dip))
+			add_drain(drains, &dip, e->time_ms, begins);
+	}
+	for (uint32_t i = 0; i < marks->drains.n; i++) {
+		const struct store_mark *m = store_mark_at(&marks->drains, i);
+		if (m->info.since_ms >= v->time_ms && m->info.since_ms < until_ms &&
+		    versions_has_backend(v->config, &m->key.addr) && m == store_lookup_drain(marks, &m->key.addr, &v->vip))
+			add_drain(drains, &m->key.addr, m->info.since_ms, true);
+	}
+	return drains;
+}
+
+void versions_add_drains(struct api_call *call, const struct vip_version_list *all, const json_t *items)
+{
+	struct error err = {};
+	struct message reply = {};
+	SCOPED(store_fini) struct store marks = {};
+	if (all->n == 0 ||
+	    client_query(call->client, query_addr(OBJECT_VIP, QUERY_KEY, &all->items[0].vip, WITH_DIPS), &marks, &err) !=
+	        0 ||
+	    client_request(call->client, &(struct message){ .type = MESSAGE_EVENTS_REQUEST }, MESSAGE_EVENTS_REPLY, &reply,
+	                   &err) != 0)
+		return;
+	size_t k = 0;
+	for (uint32_t i = all->n; i-- > 0;) {
+		SCOPED(vip_version_fini) struct vip_version v = {};
+		if (all->items[i].version != json_get_number(json_array_get(items, k), "version"))
+			continue;
+		json_t *item = json_array_get(items, k++);
+		if (versions_get(call->client, &all->items[i].vip, all->items[i].version, &v, &err) != 0)
+			continue;
+		json_auto_t *drains =
+			list_drains(&v, i + 1 < all->n ? all->items[i + 1].time_ms : UINT64_MAX, &reply.events, &marks);
+		if (json_array_size(drains) > 0)
+			json_object_set(item, "drains", drains);
+	}
+	message_fini(&reply);
 }
 
 int versions_page(struct api_call *call, const json_t *args, json_t *items, json_t **ret_page)

@@ -11,6 +11,12 @@
 // Returns the versions as a list of the shape Version, newest first.
 json_t *versions_make(const struct client *c, const struct vip_version_list *list);
 
+// Returns true if an endpoint of the VIP has the DIP as a backend. `vip` may be NULL.
+bool versions_has_backend(const struct vip_config *vip, const struct ip_addr *dip);
+
+// Adds "drains" to the items of a page of a VIP's versions. If a query fails, the history only lacks its drains.
+void versions_add_drains(struct api_call *call, const struct vip_version_list *all, const json_t *items);
+
 // Cuts the requested page out of a list from versions_make, and takes ownership of the list.
 NODISCARD int versions_page(struct api_call *call, const json_t *args, json_t *items, json_t **ret_page);
 

@@ -15,6 +15,7 @@
 #include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/shell/consent.h"
+#include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/table.h"
 #include "manager/clients/documents/config_files.h"
 #include "manager/clients/documents/document.h"
@@ -52,8 +53,7 @@ static enum status review_plan(struct cli *cli, const char *verb, bool always_as
 	*err = call.err;
 	if (result == nullptr)
 		return status != STATUS_DONE ? status : STATUS_REFUSED;
-	const bool has_warnings = json_array_size(json_object_get(result, "warnings")) > 0 ||
-	                          json_array_size(json_object_get(result, "blocked_endpoints")) > 0;
+	const bool has_warnings = json_array_size(json_object_get(result, "warnings")) > 0;
 	if (strcmp(json_get_text(result, "result"), "unchanged") == 0) {
 		print_warnings(json_object_get(result, "warnings"));
 		return STATUS_DONE;
@@ -79,10 +79,8 @@ static enum status plan_and_change(struct cli *cli, const char *verb, bool alway
 		status = cli_conclude(cli, err, &result);
 	if (result == nullptr)
 		return err->code == ERR_INVALID ? STATUS_USAGE : status;
-	if (shows_plan) { // the plan has shown these warnings
+	if (shows_plan) // the plan has shown them
 		json_object_del(result, "warnings");
-		json_object_del(result, "blocked_endpoints");
-	}
 	return change_report(cli, cli->command->noun, result);
 }
 
@@ -261,10 +259,17 @@ static json_t *summarize_changes(const json_t *changes)
 
 static void print_history(const json_t *versions)
 {
-	json_t *rows = json_deep_copy(versions);
+	json_t *rows = json_array();
 	cli_warn_of_uncertain_time(versions);
-	for (size_t i = 0; i < json_array_size(rows); i++) {
-		json_t *v = json_array_get(rows, i);
+	for (size_t i = 0; i < json_array_size(versions); i++) {
+		json_t *v = json_copy(json_array_get(versions, i));
+		const json_t *drains = json_object_get(v, "drains");
+		for (size_t k = 0; k < json_array_size(drains); k++) {
+			const json_t *d = json_array_get(drains, k);
+			json_array_append_new(rows, json_pack("{s:O, s:s++}", "time", json_object_get(d, "time"), "changes",
+			                                      json_get_text(d, "action"), " ", member_name_of_field(d, "dip")));
+		}
+		json_array_append_new(rows, v);
 		const char *what = json_get_flag(v, "present") ? "present" : "";
 		json_object_set(v, "author", json_object_get(v, "author_name"));
 		json_object_set_new(v, "what", json_string(json_get_flag(v, "deleted") ? "deleted" : what));

@@ -139,7 +139,7 @@ static const struct operation operations[] = {
 	                ARG("take_over", ARG_FLAG, IN_QUERY, TAKE_OVER_TEXT)),
 	DOCUMENT_HISTORY("vip", "a VIP", "Vip", "/v1/vips/{vip}", vip_documents, ARG_VIP),
 	{ "vip.rollback", "POST", "/v1/vips/{vip}/rollback", "Restore an earlier version of a VIP",
-	  "This makes a new version. Name, pool and owner stay as they are.",
+	  "This makes a new version. Pool, owner and drains stay as they are.",
 	  ARGUMENTS(ARG_VIP, ARG_ROLLBACK_TO, ARGS_CHANGE), "VipChange", .has_etag = true, .run = vip_editing_roll_back },
 	{ "transaction.apply", "POST", "/v1/transactions",
 	  "Change VIPs, security groups, networks, pools and settings at once",
@@ -179,7 +179,8 @@ static const struct shape shapes[] = {
 	  "The change raises the site's schema, which excludes earlier programs." },
 	{ "Change",
 	  "{result: string (what was done, or `unchanged`), version: integer (of the site), dry_run?: boolean, schema?: "
-	  "SchemaStep, wait?: Wait, changes?: [FieldChange] (of assignments)}",
+	  "SchemaStep, wait?: Wait, changes?: [FieldChange] (of assignments), "
+	  "warnings?: [string] (all of them, including those of other fields)}",
 	  "The outcome of a change. A dry run answers as the real request would, but with the present version." },
 	{ "Advice",
 	  "{warnings?: [string], blocked_endpoints?: [{vip: address, endpoint: string, protocol: string, port: integer, "
@@ -201,8 +202,13 @@ static const struct shape shapes[] = {
 	  "The outcome of a transaction." },
 	{ "Version",
 	  "{version: integer, time: time|null, " SHAPE_AUTHOR ", deleted: boolean, present: boolean, "
-	  "time_uncertain?: UncertainTime, changes?: [FieldChange] (if asked for, and the version before is kept)}",
+	  "time_uncertain?: UncertainTime, changes?: [FieldChange] (if asked for, and the version before is kept), "
+	  "drains?: [VersionDrain] (with the changes of a VIP: those that began or ended during this version, newest "
+	  "first)}",
 	  "A stored version of an object." },
+	{ "VersionDrain", "{time: time|null, dip: address, action: 'drain'|'undrain'}",
+	  "The beginning or the end of a backend's drain. A drain that has ended is listed as long as its events are "
+	  "kept." },
 	{ "FieldChange", "{field: string, from: any, to: any}",
 	  "A field's old and new value. Null stands for an omitted one." },
 	{ "EndpointPlan",

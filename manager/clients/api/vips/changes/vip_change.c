@@ -39,8 +39,9 @@ static int fetch_context(struct api_call *call, const struct vip_change *c, stru
 static void find_warnings(struct api_call *call, struct vip_change *c)
 {
 	struct vip_config vip = make_placed_vip(c);
-	if (c->change.vip->pool[0] != '\0')
-		named_vips_keep_pool(&call->state, &vip, nullptr);
+	const struct vip_config *old = store_lookup_vip(&call->state, &vip.vip);
+	if (old != nullptr && c->change.vip->pool[0] != '\0')
+		memcpy(vip.pool, old->pool, sizeof vip.pool);
 	const struct change_list put = { 1, 1, &(struct change){ .key = c->change.key, .vip = &vip } };
 	c->warnings = plan_warnings(&call->state, &put, c->submission.schema.to, dry_run_clock_ms());
 	unannounced_warn(call->client, &call->state, &put, c->warnings);

@@ -7,6 +7,7 @@
 #include "common/base/scope.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/names/vm_lookup.h"
@@ -15,6 +16,7 @@
 #include "manager/clients/api/plan/versions.h"
 #include "manager/core/edits/vip_edits.h"
 #include "manager/clients/documents/vip_network.h"
+#include "manager/core/state/addr_list.h"
 
 // No edit can name a protection. For example, a VM that gets a VIP with endpoints would not get their access lists.
 static int check_protections(const struct vip_config *before, const struct vip_config *after, struct error *err)
@@ -36,10 +38,7 @@ static int predict_edit(struct api_call *call, const struct vip_edit *edit, stru
 		return check_protections(now, c->change.vip, &call->err);
 	}
 	SCOPED(vip_version_fini) struct vip_version then = {};
-	struct lost_protections lost;
 	TRY(versions_get(call->client, &edit->vip, edit->to_version, &then, &call->err));
-	protections_compare_vips(now, then.config, &lost);
-	c->warnings = plan_add_lost(json_array(), &lost);
 	return vip_edits_resolve(edit, now, then.config, &c->change, &call->err);
 }
 
@@ -87,6 +86,23 @@ static void warn_of_closed_vm(struct api_call *call, struct vip_change *c)
 		json_array_append_new(c->warnings, json_string(text));
 }
 
+// Drains are no part of a VIP's versions, and a drained backend may be under repair, so a rollback ends none.
+static void warn_of_drains(const struct store *state, struct vip_change *c)
+{
+	const struct vip_config *vip = c->change.vip;
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	if (c->warnings == nullptr)
+		c->warnings = json_array();
+	if (addr_list_of_dips(vip, &dips) != 0)
+		return;
+	for (uint32_t i = 0; i < dips.n; i++)
+		if (versions_has_backend(vip, &dips.items[i]) &&
+		    store_lookup_drain(state, &dips.items[i], &vip->vip) != nullptr)
+			json_array_append_new(c->warnings, json_sprintf("backend %s keeps its drain, which no rollback ends; it "
+			                                                "gets no new connections until you undrain it",
+			                                                IP_ADDR_TEXT(&dips.items[i])));
+}
+
 static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
@@ -100,7 +116,7 @@ static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_c
 	}
 	if (predict_edit(call, &edit, c) != 0)
 		return refuse_edit(call, edit);
-	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete)
+	if (!c->change.is_delete)
 		TRY(vip_change_review(call, c));
 	if (edit.n_open > 0 && s->schema.refusal.code != 0) // an older leader would ignore the ports
 		return error_copy(&call->err, &s->schema.refusal);
@@ -108,6 +124,8 @@ static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_c
 		warn_of_closed_vm(call, c);
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		vip_change_warn_of_owner(call, c);
+	if (edit.kind == VIP_EDIT_ROLLBACK && !c->change.is_delete)
+		warn_of_drains(&call->state, c);
 	s->changes = (struct change_list){ 1, 1, &c->change };
 	return send_edit(call, &edit, s);
 }
