@@ -150,6 +150,8 @@ int documents_list_versions(struct api_call *call, json_t *args, json_t **ret_re
 	TRY(versions_page(call, args, versions_make(call->client, &list), ret_result));
 	if (!json_get_flag(args, "changes"))
 		return 0;
+	if (place.key.kind == OBJECT_VIP)
+		versions_add_drains(call, &list, json_object_get(*ret_result, "items"));
 	return add_changes(call, &place, json_object_get(*ret_result, "items"), &list);
 }
 
