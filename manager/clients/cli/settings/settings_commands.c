@@ -103,7 +103,8 @@ static void print_result(const struct cli *cli, const json_t *result)
 static enum status report_plan(const struct cli *cli, json_t *result)
 {
 	const bool differs = strcmp(json_get_text(result, "result"), "unchanged") != 0;
-	print_schema_plan(result);
+	if (cli->options->is_json) // the text has it among the warnings
+		print_schema_plan(result);
 	json_t *step = json_incref(json_object_get(result, "schema")); // change_report_notes would report it as done
 	json_object_del(result, "schema");
 	json_object_del(result, "dry_run");
