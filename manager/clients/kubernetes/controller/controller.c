@@ -235,6 +235,7 @@ void controller_destroy(struct controller *c)
 	kube_identity_destroy(c->identity);
 	kube_client_destroy(c->context.client);
 	health_poll_fini(&c->health);
+	served_check_fini(&c->check);
 	kube_sync_destroy(c->context.sync);
 	credentials_unref(c->credentials);
 	uv_close((uv_handle_t *)&c->soon, on_closed);

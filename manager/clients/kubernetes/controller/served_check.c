@@ -3,8 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/node_state.h"
+#include "manager/clients/api/facts/vip_verdict.h"
 
 #define ACKS_MS 1000
 #define CLAIM_US 500000 // muxes probe a new address for 200 ms before one answers for it
@@ -49,6 +52,31 @@ static bool is_choice_of_pool(enum announce_gap gap)
 	return gap == GAP_UNUSED || gap == GAP_NOT_SELECTED || gap == GAP_NO_INTERFACE || gap == GAP_NO_PEER;
 }
 
+const struct fault_row *served_check_find_fault(const struct served_check *c, const struct ip_addr *vip)
+{
+	static const struct store no_state;
+	static const struct traffic_findings no_findings;
+	const struct vip_facts facts = { .troubled = &no_state, .failing = &no_findings, .nodes = &c->muxes };
+	return vip_verdict_of_addr(&facts, vip).cause;
+}
+
+// Moves a page of statuses to the check's list.
+static bool keep_muxes(struct served_check *c, struct message *reply)
+{
+	struct node_status *items = memory_resize(c->muxes.items, c->muxes.n + reply->nodes.n + 1, sizeof *items);
+	if (items == nullptr)
+		return false;
+	c->muxes.items = items;
+	for (uint32_t i = 0; i < reply->nodes.n; i++)
+		items[c->muxes.n++] = TAKE(reply->nodes.items[i]);
+	return true;
+}
+
+void served_check_fini(struct served_check *c)
+{
+	node_list_fini(&c->muxes);
+}
+
 static void finish(struct served_check *c, const char *why)
 {
 	struct kube_context *x = c->context;
@@ -59,10 +87,13 @@ static void finish(struct served_check *c, const char *why)
 		v->is_served |= is_choice_of_pool(v->gap);
 		if (v->is_served && c->is_disputed[i])
 			*v = (struct kube_checked_vip){ .vip = v->vip, .why = disputed };
+		if (v->is_served && why != no_managers && !c->is_cut_short)
+			v->fault = served_check_find_fault(c, &v->vip);
 		if (v->why == nullptr)
 			v->why = why;
 	}
 	c->check->is_unanswered = why == no_managers;
+	served_check_fini(c);
 	*c = (struct served_check){ .context = x };
 	kube_sync_on_checked(x->sync, kube_context_now(x));
 }
@@ -98,6 +129,7 @@ static void on_muxes(struct message *reply, const struct error *err, void *user)
 		served_check_on_mux(c, &reply->nodes.items[i]);
 	for (uint32_t i = 0; c->asked_idx == 0 && i < reply->nodes.n; i++)
 		kube_sync_on_mux(c->context->sync, reply->nodes.items[i].name);
+	c->is_cut_short |= !keep_muxes(c, reply);
 	if (!reply->nodes.more)
 		choose_next(c);
 }
@@ -111,6 +143,7 @@ static void ask_muxes(struct served_check *c)
 		                                          .arrivals_of = c->check->vips[c->asked_idx].vip } };
 	c->resume.us = 0;
 	c->has_gaps = false;
+	node_list_fini(&c->muxes);
 	memset(c->is_possible, 0, sizeof c->is_possible);
 	c->context->counters.mux_queries++;
 	kube_context_ask(c->context, &m, on_muxes, c);

@@ -218,22 +218,35 @@ int kube_options_add(const struct kube_draft *d)
 
 // ---- ports ----
 
-static void set_port_option(const struct kube_draft *d, uint32_t idx, const struct kube_option_row *row)
+// Returns false if the option does not fit the port.
+static bool set_port_option(const struct kube_draft *d, uint32_t idx, const struct kube_option_row *row,
+                            struct error *err)
 {
 	const struct kube_claim *c = &d->claims[idx];
 	const struct kube_value in_force = kube_value_read(kube_draft_present(d, c->port), row);
 	const struct kube_value value = kube_value_of_member(d, c->member, row, &in_force);
 	struct endpoint changed = d->vip->endpoints[idx];
-	struct error err;
 	if (!value.is_set)
-		return;
+		return true;
 	kube_value_write(&changed, row, &value);
 	if (changed.probe.timeout_ms > changed.probe.interval_ms)
 		changed.probe.timeout_ms = changed.probe.interval_ms;
-	if (check_options(d->vip, &changed, false, &err) == 0)
-		d->vip->endpoints[idx] = changed;
-	else
-		report_misfit(c->member, row, err.text);
+	if (check_options(d->vip, &changed, false, err) != 0)
+		return false;
+	d->vip->endpoints[idx] = changed;
+	return true;
+}
+
+// An annotation applies to those of a Service's ports that it fits, and is a mistake only if it fits none.
+static void set_option_of_ports(const struct kube_draft *d, struct kube_member *m, const struct kube_option_row *row)
+{
+	struct error err = {};
+	bool fits = false;
+	for (uint32_t i = 0; i < d->n_claims; i++)
+		if (d->claims[i].member == m)
+			fits |= set_port_option(d, i, row, &err);
+	if (!fits && err.code != 0)
+		report_misfit(m, row, err.text);
 }
 
 void kube_options_add_to_ports(const struct kube_draft *d)
@@ -242,7 +255,7 @@ void kube_options_add_to_ports(const struct kube_draft *d)
 		if (!kube_value_is_mentioned(d, o))
 			continue;
 		const struct kube_option_row row = kube_option_row(o);
-		for (uint32_t i = 0; row.scope >= KUBE_SCOPE_PORT && i < d->n_claims; i++)
-			set_port_option(d, i, &row);
+		for (uint32_t i = 0; row.scope >= KUBE_SCOPE_PORT && i < d->n_members; i++)
+			set_option_of_ports(d, d->members[i], &row);
 	}
 }

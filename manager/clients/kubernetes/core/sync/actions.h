@@ -4,6 +4,7 @@
 #include "common/model/objects/announce_gap.h"
 #include "common/model/objects/object.h"
 
+struct fault_row;
 struct kube_service;
 
 // A command if it has changes, else a lookup. The caller never repeats a command by itself.
@@ -29,6 +30,7 @@ struct kube_check {
 		uint8_t announce; // of its document
 		bool is_served; // the caller sets it
 		enum announce_gap gap; // a VIP that is served despite it gets its address published
+		const struct fault_row *fault; // why `anantactl status` calls it unreachable or failing; NULL: it does not
 		const char *why; // it is not, if there is no gap; a constant for the condition, or NULL
 	} vips[KUBE_CHECK_VIPS];
 };

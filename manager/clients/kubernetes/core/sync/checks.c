@@ -63,7 +63,8 @@ static bool has_changed(const struct kube_check *c, const struct kube_checked_vi
 		return slot->serving == SERVING_ASKED;
 	const bool was_missed = slot->was_missed;
 	const uint8_t known_gap = slot->serving == SERVING_YES ? slot->gap : 0;
-	slot->was_missed = (!v->is_served || v->gap != known_gap) && !c->is_unanswered;
+	const struct fault_row *known_fault = slot->serving == SERVING_YES ? slot->fault : nullptr;
+	slot->was_missed = (!v->is_served || v->gap != known_gap || v->fault != known_fault) && !c->is_unanswered;
 	return was_missed && slot->was_missed && counts_as_served(slot);
 }
 
@@ -77,6 +78,7 @@ void kube_sync_on_checked(struct kube_sync *s, struct mono_time now)
 			continue;
 		slot->serving = v->is_served ? SERVING_YES : SERVING_NO;
 		slot->gap = v->gap;
+		slot->fault = v->fault;
 		slot->was_missed = false;
 		slot->unserved_why = v->why != nullptr ? v->why : "muxes and agents have not confirmed it";
 		sync_group_wake(s, g, true);

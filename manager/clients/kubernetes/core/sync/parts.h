@@ -62,7 +62,8 @@ struct sync_slot {
 	enum sync_serving serving;
 	const char *unserved_why;
 	enum announce_gap gap; // with SERVING_NO and SERVING_YES
-	bool was_missed; // by the last review, or that found another gap
+	const struct fault_row *fault; // with SERVING_YES, as in struct kube_checked_vip
+	bool was_missed; // by the last review, or that found another gap or fault
 	struct sync_refusal *refusals[SYNC_ATTEMPTS];
 	struct kube_pool_set full; // the pools that have had no address for a new VIP since the last retry
 };

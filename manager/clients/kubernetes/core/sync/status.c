@@ -1,6 +1,7 @@
 #include "manager/clients/kubernetes/core/sync/status.h"
 
 #include "common/base/prose.h"
+#include "common/model/conditions/conditions.h"
 #include "common/model/value_text.h"
 #include "manager/clients/kubernetes/core/sync/gap_text.h"
 #include "manager/clients/kubernetes/core/sync/health.h"
@@ -175,6 +176,13 @@ static void add_gap(const struct sync_entry *e, enum kube_family f, struct kube_
 		kube_problems_add(problems, REASON_UNREACHABLE, "%s: %s", addr, text);
 }
 
+static void add_fault(const struct sync_slot *slot, struct kube_problems *problems)
+{
+	if (slot->serving == SERVING_YES && slot->fault != nullptr)
+		kube_problems_add(problems, REASON_UNREACHABLE, "%s: `anantactl status` reports %s; %s",
+		                  IP_ADDR_TEXT(&slot->vip->vip), slot->fault->word, slot->fault->repair);
+}
+
 // May the status have the address of the group's VIP?
 static enum verdict evaluate_vip(struct kube_sync *s, const struct sync_entry *e, enum kube_family f,
                                  struct kube_problems *problems)
@@ -241,6 +249,8 @@ static bool make_wanted(struct kube_sync *s, const struct sync_entry *e, const s
 			verdict = evaluate_vip(s, e, f, &problems);
 		if (verdict == VERDICT_SERVED)
 			add_gap(e, f, &problems, &remarks);
+		if (verdict == VERDICT_SERVED && alarms.n == 0 && problems.n == n_problems) // those name the cause better
+			add_fault(&e->group->slots[f], &problems);
 		if (m->outcome.has_family[f])
 			add_blockers(s, e->group, f, &plan->changes[f], &problems);
 		const bool is_left_out = !m->outcome.has_family[f] && serves_somebody(plan, f);

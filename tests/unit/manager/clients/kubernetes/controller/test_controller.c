@@ -1,4 +1,5 @@
 // The parts of the controller that need no server: its configuration, its patches, and its reading of the muxes' answers.
+#include "common/model/conditions/conditions.h"
 #include "tests/support/suite.h"
 
 #include <string.h>
@@ -179,6 +180,26 @@ START_TEST(one_mux_that_is_up_to_date_and_announces_is_enough)
 }
 END_TEST
 
-SUITE_MAIN("Kubernetes controller", the_cluster_names_the_tenant_and_the_owner,
+START_TEST(a_vip_gets_the_verdict_of_status)
+{
+	struct ip_addr vips[] = { addr_of(0), addr_of(1), addr_of(2) };
+	struct unreached_vip unreached = { .vip = vips[1], .n_dips = 2, .n_unreached = 2 };
+	struct node_status mux = {
+		.role = ROLE_MUX,
+		.state = "announcing",
+		.announce = { .routing = ROUTING_BGP,
+		              .n_unreached = 1,
+		              .unreached = &unreached,
+		              .n_undelivered = 1,
+		              .undelivered = &vips[2] },
+	};
+	const struct served_check c = { .muxes = { 1, &mux } };
+	ck_assert_ptr_null(served_check_find_fault(&c, &vips[0]));
+	ck_assert_ptr_eq(served_check_find_fault(&c, &vips[1]), &fault_rows[FAULT_DIPS_UNREACHED]);
+	ck_assert_ptr_eq(served_check_find_fault(&c, &vips[2]), &fault_rows[FAULT_VIP_UNDELIVERED]);
+}
+END_TEST
+
+SUITE_MAIN("Kubernetes controller", a_vip_gets_the_verdict_of_status, the_cluster_names_the_tenant_and_the_owner,
            the_configuration_names_as_many_pools_as_a_site_can_have, a_bad_field_is_named,
            a_patch_is_conditional_and_names_only_what_is_ours, one_mux_that_is_up_to_date_and_announces_is_enough)

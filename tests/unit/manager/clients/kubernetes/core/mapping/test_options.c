@@ -190,7 +190,20 @@ START_TEST(with_the_policy_local_the_holder_leaves_an_unready_node_only_for_anot
 }
 END_TEST
 
-SUITE_MAIN("kubernetes-options", an_annotation_goes_before_the_default_of_its_pool_and_that_before_the_general_one,
+START_TEST(an_annotation_is_a_mistake_only_if_it_fits_no_port)
+{
+#define LOAD "'ananta.io/balance':'load'"
+	scene_begin(2);
+	const struct vip_config *vip = map_service(LOAD, "'ports':[{'port':53,'protocol':'UDP'},{'port':53}]");
+	ck_assert_str_eq(scene_reasons(0), "");
+	ck_assert(vip->endpoints[0].balance == BALANCE_LOAD && vip->endpoints[1].balance != BALANCE_LOAD);
+	map_service(LOAD, "'ports':[{'port':53,'protocol':'UDP'}]");
+	ck_assert_str_eq(scene_reasons(0), "InvalidAnnotation");
+}
+END_TEST
+
+SUITE_MAIN("kubernetes-options", an_annotation_is_a_mistake_only_if_it_fits_no_port,
+           an_annotation_goes_before_the_default_of_its_pool_and_that_before_the_general_one,
            a_bad_default_is_refused_with_its_path, a_service_balances_by_load_unless_its_other_options_rule_that_out,
            neither_a_default_nor_an_annotation_changes_what_is_the_operators,
            a_conflicting_option_is_left_out_and_the_service_runs, another_namespace_changes_only_its_own_ports,

@@ -1,4 +1,5 @@
 // What the managers know about a failing VIP reaches the Service's condition.
+#include "common/model/conditions/conditions.h"
 #include "common/model/objects/announce_gap.h"
 #include "common/packet/headers.h"
 #include "tests/unit/manager/clients/kubernetes/core/sync/world.h"
@@ -241,7 +242,26 @@ START_TEST(a_gap_names_the_value_that_mends_it_and_outlasts_a_restart)
 }
 END_TEST
 
-SUITE_MAIN("kubernetes-sync-health", a_gap_names_the_value_that_mends_it_and_outlasts_a_restart,
+START_TEST(a_service_is_not_ready_while_the_verdict_on_its_vip_has_a_cause)
+{
+	begin();
+	world.fault = &fault_rows[FAULT_DIPS_UNREACHED];
+	poll_for(6);
+	assert_says("Unreachable", "dips-unreached");
+	world.counts.writes = 0;
+	world_restart();
+	world_run(0);
+	poll_for(6);
+	ck_assert_uint_eq(world.counts.writes, 0);
+	world.fault = nullptr;
+	poll_for(6);
+	assert_says("Ready", "");
+	end();
+}
+END_TEST
+
+SUITE_MAIN("kubernetes-sync-health", a_service_is_not_ready_while_the_verdict_on_its_vip_has_a_cause,
+           a_gap_names_the_value_that_mends_it_and_outlasts_a_restart,
            each_cause_of_failing_clients_is_named_with_one_event,
            a_short_failure_makes_no_event_and_a_long_one_outlasts_a_restart,
            a_probe_that_never_passed_counts_only_with_failing_clients,

@@ -219,6 +219,7 @@ void world_end_check(void)
 	for (struct kube_checked_vip *v = world.check->vips; v < world.check->vips + world.check->n_vips; v++) {
 		v->is_served = !world.has_no_mux;
 		v->gap = world.gap;
+		v->fault = world.fault;
 		v->why = "no mux";
 	}
 	world.check = NULL;

@@ -18,6 +18,7 @@ extern struct world {
 	struct mono_time now;
 	uint32_t n_nodes;
 	uint8_t gap; // of all VIPs
+	const struct fault_row *fault; // likewise
 	bool has_no_mux;
 	bool has_servers; // the nodes are no VMs
 	bool is_disturbed; // VIPs change behind the controller's back, so that the rules hold only in the end
