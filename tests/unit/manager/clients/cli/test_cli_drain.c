@@ -212,9 +212,9 @@ static void begin_left(uint32_t n, const int32_t *counts)
 START_TEST(a_dip_is_drained_and_undrained)
 {
 	BEGIN_LEFT(12);
-	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --dry-run", 4, "`dip drain` would be accepted");
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --dry-run", 4, "plan: dip 10.1.1.11 would be drained\n");
 	CHECK_RUN("ctl dip drain 10.1.1.11", 0, "dip 10.1.1.11 drained (version 6)\n");
-	CHECK_RUN("ctl dip undrain 10.1.1.11 --dry-run", 4, "`dip undrain` would be accepted");
+	CHECK_RUN("ctl dip undrain 10.1.1.11 --dry-run", 4, "plan: dip 10.1.1.11 would be undrained\n");
 	CHECK_RUN("ctl dip list", 0, "10.1.1.11  host1  vm1  if1        02:00:00:00:00:01  draining              12  ",
 	          "203.0.113.10,203.0.113.11               all      -\n");
 	CHECK_RUN("ctl dip undrain 10.1.1.11", 0, "dip 10.1.1.11 undrained (version 7)\n");
@@ -320,14 +320,14 @@ START_TEST(waiting_ends_with_the_timeout_or_the_drain_time)
 {
 	BEGIN_LEFT(4);
 	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1", 3, "connections left: 4\n",
-	          "anantactl: dip drain: 10.1.1.11 has 4 connections left after 1 s, and stays drained\n");
+	          "anantactl: dip drain: 10.1.1.11 has 4 connections left after 1 s, and keeps draining\n");
 	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1 -o json", 3, "\"end\": \"timeout\",\n  \"left\": 4\n");
 	played_end();
 	n_drains = 0;
 	drained_since_ms -= 3601 * 1000ull; // as if it had been drained before
 	played_begin(on_message);
-	CHECK_RUN("ctl dip drain 10.1.1.11 --wait", 0, "the drain time has passed; connections left: 4\n");
-	CHECK_RUN("ctl dip drain 10.1.1.11 --wait -o json", 0, "\"end\": \"drain-time-passed\",\n  \"left\": 4\n");
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait", 3, "has 4 connections left after the drain time");
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait -o json", 3, "\"end\": \"drain-time-passed\",\n  \"left\": 4\n");
 	played_end();
 }
 END_TEST
@@ -336,12 +336,12 @@ START_TEST(the_drain_time_passes_by_the_leaders_clock)
 {
 	site_ahead_s = -7200;
 	BEGIN_LEFT(4);
-	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1", 3, "has 4 connections left");
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1", 3, "has 4 connections left after 1 s");
 	played_end();
 	n_drains = 0;
 	state_ahead_s = 3601;
 	played_begin(on_message);
-	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1", 0, "the drain time has passed");
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1", 3, "after the drain time");
 	played_end();
 }
 END_TEST
