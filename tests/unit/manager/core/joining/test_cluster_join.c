@@ -205,8 +205,8 @@ START_TEST(a_token_is_used_revoked_and_audited_and_its_secret_is_nowhere)
 	ck_assert(reply.issuer_key == NULL && reply.chains[JOIN_MANAGER] == NULL);
 	REFUSED(preview(machine(3, 0)), ERR_DENIED, "is used up");
 	CHECK_RUN("ctl token list", 0, token.id, "used ", "active ", "operator/test");
-	CHECK_RUN("ctl token list >$DIR/tokens; ctl token create --dry-run", 4, "would be accepted");
-	CHECK_RUN("ctl token revoke $TOKEN --dry-run", 4, "would be accepted");
+	CHECK_RUN("ctl token list >$DIR/tokens; ctl token create --dry-run", 4, "token would be created");
+	CHECK_RUN("ctl token revoke $TOKEN --dry-run", 4, "would be revoked");
 	CHECK_RUN("ctl token list | cmp - $DIR/tokens", 0, "");
 	CHECK_RUN("ctl token revoke $TOKEN", 0, "revoked");
 	REFUSED(join(machine(2, 0)), ERR_DENIED, "is revoked");
