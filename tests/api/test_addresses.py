@@ -154,7 +154,7 @@ class Addresses(ApiTest):
 
         apart = {"flows": None, "health_text": None}
         self.assertEqual([item | apart for item in self.viewer.pages("/v1/addresses", limit=3)], [item | apart for item in self.lab.ask("dip", "list")])
-        for query, wanted in (({"state": "draining"}, [first]), ({"vm": "vm1-1"}, [first, dip6("vm1-1")]), ({"health": "unhealthy"}, []),
+        for query, wanted in (({"state": "drained"}, [first]), ({"vm": "vm1-1"}, [first, dip6("vm1-1")]), ({"health": "unhealthy"}, []),
                               ({"host": "host2", "q": "-1", "prefix": "10."}, [second]), ({"tenant": "nobody"}, [])):
             self.assertEqual(dips(self.viewer, limit=1, **query), wanted)
         self.assertEqual(self.tenant().delete(path)["result"], "undrained")

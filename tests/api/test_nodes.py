@@ -90,6 +90,7 @@ class Nodes(ApiTest):
         for answer in (plan, made):
             self.assertEqual((answer["draining"], answer["serving"], answer["warnings"]), ([dip("vm1-1")], [dip("vm1-2")], made["warnings"]))
         self.assertEqual((self.operator.put(path)["result"], names(self.viewer, state="drained")), ("unchanged", ["host1"]))
+        self.assertEqual(names(self.viewer, state="draining"), [], "no connection is open")
         self.assertIsNone(self.viewer.get(path, version=made["version"])["end"])
         self.apply(spread, wait=False)
         self.assertEqual([self.operator.delete(path)["result"] for _ in range(2)], ["undrained", "unchanged"])

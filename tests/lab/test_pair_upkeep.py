@@ -23,6 +23,8 @@ class Drains(Site):
         held = self.hold_connections()
         late = first.anantactl("-o", "json", "server", "drain", "server1", "--wait=10", check=False)
         self.assertEqual((late.returncode, json.loads(late.stdout)["end"]), (3, "timeout"), late.stderr)
+        self.assertEqual((column(first, "drain"), [row["drain"] for row in first.ask("host", "list")]), (["draining", None],) * 2)
+        self.assertIn("server1 is draining", first.anantactl("status", check=False).stdout)
         self.wait_until_served_by(second)
         held.assert_whole("the server is drained")
         held.close()
@@ -48,6 +50,15 @@ class Drains(Site):
         self.wait_until_well(server, len(self.segment.servers))
         self.wait_until_served_by(server, other)
         eventually(lambda: column(other, "state") == ["up", "up"], "the list shows the return")
+
+    def test_a_forced_drain_waits_for_the_connections_of_the_last_backend(self):
+        first, _ = self.make_site(2)
+        first.anantactl("vip", "remove-backend", "web0", "server1")
+        held = self.hold_connections()
+        late = first.anantactl("server", "drain", "server2", "--yes", "--wait=5", check=False)
+        self.assertEqual(late.returncode, 3, late.stdout)
+        held.close()
+        self.assertIn("but a VIP still depends on it", first.anantactl("server", "drain", "server2", "--yes", "--wait").stdout)
 
     def test_the_first_server_can_be_recovered_as_a_standby(self):
         first, second = self.make_site(2)

@@ -195,7 +195,7 @@ class Servers(unittest.TestCase):
         if loses_flows:
             os.unlink(f"{self.lab.directory}/{server}/agent-state/flows")
         self.lab.lab("start", server, "--program", "ananta-agent")
-        eventually(lambda: {row["state"] for row in self.dips(server)} <= {"attached", "draining"}, f"{server} serves again")
+        eventually(lambda: {row["state"] for row in self.dips(server)} <= {"attached", "draining", "drained"}, f"{server} serves again")
 
     def test_connections_survive_a_new_server_a_drain_a_removal_and_a_restart(self):
         loads = self.load(SERVERS[:2])

@@ -278,6 +278,7 @@ class Draining(SurvivalTest):
         self.assertIn(dip(self.backends[0]), self.earlier_owners())
         self.assert_unbroken(load)
         eventually(lambda: self.row(self.backends[0])["flows"] == 0, "none is left")
+        self.assertEqual(self.row(self.backends[0])["state"], "drained")
         self.lab.anantactl("dip", "undrain", dip(self.backends[0]))
         self.wait_newcomers(self.backends[:3])
         self.assertEqual(self.row(self.backends[0])["state"], "attached")
@@ -297,7 +298,7 @@ class Draining(SurvivalTest):
         load = self.load(20)
         done = self.drain(self.backends[0], "--wait", "--timeout", 1, check=False)
         self.assertEqual(done.returncode, 3, done.stderr)
-        self.assertIn("stays drained", done.stderr)
+        self.assertIn("keeps draining", done.stderr)
         self.assertEqual(self.row(self.backends[0])["state"], "draining")
         self.assert_unbroken(load)
 

@@ -97,7 +97,7 @@ const struct command dip_commands[] = {
 	{ "dip", "drain", CHANGES, TOPIC_SERVERS, "stop sending new connections to a backend", "dip drain 10.1.1.11 --wait",
 	  .operation = "address.drain", .run = drain_dip, OPERANDS(OPERAND_DIP),
 	  OPTIONS(OPTION_VIP,
-	          OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no connection is left, or the drain time has passed"),
+	          OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no connection is left"),
 	          OPTION_DRY_RUN) },
 	{ "dip", "undrain", CHANGES, TOPIC_SERVERS, "send new connections to a drained backend again",
 	  "dip undrain 10.1.1.11", .operation = "address.undrain", .run = undrain_dip, OPERANDS(OPERAND_DIP),

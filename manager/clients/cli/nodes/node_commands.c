@@ -137,7 +137,7 @@ const struct command host_commands[] = {
 	{ "host", "drain", CHANGES, TOPIC_SERVERS,
 	  "send no new connections to a host's backends, including those that arrive later", "host drain host1 --wait",
 	  .operation = "host.drain", .run = drain_host, OPERANDS(OPERAND_HOST),
-	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no connection is left, or the drain time has passed"),
+	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no connection is left"),
 	          OPTION_DRY_RUN) },
 	{ "host", "undrain", CHANGES, TOPIC_SERVERS,
 	  "end a host's drain or evacuation. Backends that were drained by hand stay drained", "host undrain host1",

@@ -22,6 +22,15 @@ void print_warnings(const json_t *warnings)
 		fprintf(stderr, "warning: %zu more; the plan, or `-o json`, has them all\n", n - WARNINGS_SHOWN);
 }
 
+void print_blocked_endpoints(const json_t *result)
+{
+	const json_t *list = json_object_get(result, "blocked_endpoints");
+	json_auto_t *texts = json_array();
+	for (size_t i = 0; i < json_array_size(list); i++)
+		json_array_append(texts, json_object_get(json_array_get(list, i), "text"));
+	print_warnings(texts);
+}
+
 void print_schema_raised(uint32_t schema)
 {
 	if (schema != 0)
@@ -40,6 +49,8 @@ void change_report_notes(const struct cli *cli, json_t *result)
 	json_object_del(result, "schema");
 	if (!cli->options->is_json)
 		print_warnings(json_object_get(result, "warnings"));
+	else
+		print_blocked_endpoints(result);
 }
 
 enum status change_report_end(struct cli *cli, json_t *result)
@@ -124,6 +135,7 @@ enum status change_report_plan(const struct cli *cli, json_t *result)
 	const bool differs = strcmp(json_get_text(result, "result"), "unchanged") != 0;
 	print_schema_plan(result);
 	if (cli->options->is_json) {
+		print_blocked_endpoints(plan != nullptr ? plan : result);
 		cli_print_json(result);
 		return differs ? STATUS_CHANGES : STATUS_DONE;
 	}

@@ -37,6 +37,8 @@ bool cli_only_previews(const struct cli *cli);
 void change_report_refused_plan(struct error *err);
 
 void print_warnings(const json_t *warnings);
+// Prints the warnings about blocked endpoints, which stderr shows even beside a JSON result.
+void print_blocked_endpoints(const json_t *result);
 // Prints the warnings of a dry run's result that plan_print and print_schema_plan do not show. The plan may be NULL.
 void print_plan_warnings(const json_t *plan, const json_t *result);
 // Reports on stderr that the cluster is now at this schema. It prints nothing for 0.

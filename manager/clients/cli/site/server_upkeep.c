@@ -128,7 +128,7 @@ static enum status wait_for_server(struct cli *cli, const char *name, json_t *re
 		memcpy(shown, line, sizeof shown);
 	} while (polling_pause(&polling));
 	json_object_set_new(report, "end", json_string("timeout"));
-	cli_complain("server drain: %s is not ready after %u s (%s), and stays drained", name, limit_ms / 1000, line);
+	cli_complain("server drain: %s is not ready after %u s (%s), and keeps draining", name, limit_ms / 1000, line);
 	return STATUS_UNREACHABLE;
 }
 

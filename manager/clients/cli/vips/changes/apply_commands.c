@@ -73,6 +73,8 @@ enum status report_plan(const struct cli *cli, json_t *result)
 	print_schema_plan(plan);
 	if (!cli->options->is_json)
 		print_plan_warnings(plan, plan);
+	else
+		print_blocked_endpoints(plan);
 	if (cli->options->is_json)
 		cli_print_json(json_incref(plan));
 	else

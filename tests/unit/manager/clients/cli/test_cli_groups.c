@@ -207,8 +207,29 @@ START_TEST(every_change_warns_when_no_rule_admits_an_endpoint)
 }
 END_TEST
 
-SUITE_MAIN("cli groups", every_change_warns_when_no_rule_admits_an_endpoint,
-           a_group_is_planned_applied_rolled_back_and_deleted,
+START_TEST(joining_a_group_and_each_dry_run_have_the_warning_in_their_list)
+{
+#define LISTED " -o json 2>/dev/null | tr -d '\\n' | grep -o '\"warnings\": [^]]*admits tcp 8080' | wc -l"
+	begin();
+	CHECK_RUN(GROUP("web", IN("tcp", "80")) "ctl apply -f -", 0, "(version 2)");
+	CHECK_RUN(GROUP("all", IN("tcp", "8080")) "ctl apply -f -", 0, "(version 3)");
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	check_no_warning(ATTACH "10.1.1.11 --tenant shop && " WEB("8080") "ctl vip apply -f -", 0);
+	CHECK_RUN("ctl dip set 10.1.1.11 --groups web --dry-run", 4, BLOCKED,
+	          "  groups: web\nplan: dip 10.1.1.11 would be set");
+	CHECK_RUN("ctl dip set 10.1.1.11 --groups web --dry-run" LISTED, 0, "1\n");
+	check_no_warning("ctl dip set 10.1.1.11 --groups all,web --dry-run", 4);
+	CHECK_RUN(ATTACH "10.1.1.11 --tenant shop --groups web --dry-run", 4, BLOCKED);
+	CHECK_RUN(ATTACH "10.1.1.11 --tenant shop --groups web", 0, BLOCKED);
+	CHECK_RUN("ctl vip set 203.0.113.10 drain_s=7200 --dry-run", 4, BLOCKED);
+	CHECK_RUN("ctl vip set 203.0.113.10 drain_s=7200 --dry-run" LISTED, 0, "2\n"); // the result's list and the plan's
+	CHECK_RUN("ctl vip set 203.0.113.10 drain_s=5 --dry-run 2>&1 | grep -c 'are found for 5 s'", 0, "1\n");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("cli groups", joining_a_group_and_each_dry_run_have_the_warning_in_their_list,
+           every_change_warns_when_no_rule_admits_an_endpoint, a_group_is_planned_applied_rolled_back_and_deleted,
            an_export_has_the_groups_and_documents_without_any_prune_none, a_wrong_rule_is_refused_with_its_field,
            a_dip_is_a_member_from_its_attachment_to_its_detachment, a_new_cluster_is_closed_and_says_when_it_is_open,
            a_vm_begins_closed_and_one_command_closes_those_that_were_opened,

@@ -302,6 +302,38 @@ START_TEST(a_transaction_in_parts_allocates_all_or_nothing)
 }
 END_TEST
 
+#define FIRST_OF(name) "$(ctl vip history " name " | awk 'END { print $1 }')"
+
+START_TEST(a_rollback_restores_the_name)
+{
+	begin(1);
+	RUN("put a && ctl vip set a name=b --take-over", 0, "name: a -> b");
+	ck_assert_ptr_null(strstr(ctl_output, "leaves pool"));
+	RUN("put a && ctl vip rollback b --to " FIRST_OF("b"), 1, "\"a\" has the address 192.0.2.2");
+	RUN("ctl vip delete a && ctl vip rollback b --dry-run --to " FIRST_OF("b"), 4, "name: b -> a");
+	RUN("ctl vip rollback b --to " FIRST_OF("b") " && ctl vip show a", 0, "192.0.2.1 rolled back");
+	ck_assert_ptr_null(strstr(ctl_output, "leaves pool"));
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(the_history_shows_drains_and_a_rollback_names_those_that_it_leaves)
+{
+#define DRAINS(name) "ctl vip history " name " | grep -o '[un]*drain 10.*' | paste -sd, | sed 's/.*/<&>/'"
+	begin(1);
+	cluster_must(&cluster, "dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02");
+	RUN("put a && put b && ctl vip add-backend a 10.1.1.12 && ctl vip add-backend b 10.1.1.12", 0, "added");
+	RUN("ctl dip drain 10.1.1.12 && ctl dip undrain 10.1.1.12 && ctl dip drain 10.1.1.11 --vip a", 0, "drained");
+	RUN(DRAINS("a"), 0, "<drain 10.1.1.11,undrain 10.1.1.12,drain 10.1.1.12>");
+	RUN(DRAINS("b"), 0, "<undrain 10.1.1.12,drain 10.1.1.12>");
+	RUN("ctl vip rollback a --dry-run --to " FIRST_OF("a"), 4, "warning: backend 10.1.1.11 keeps its drain");
+	RUN("ctl vip rollback a --to " FIRST_OF("a"), 0, "warning: backend 10.1.1.11 keeps its drain");
+	RUN("ctl vip rollback b --to " FIRST_OF("b"), 0, "rolled back");
+	ck_assert_ptr_null(strstr(ctl_output, "keeps its drain"));
+	cluster_end(&cluster);
+}
+END_TEST
+
 SUITE_MAIN("cluster pools", a_name_gets_an_address_and_keeps_it, commands_take_names_and_say_what_is_wrong,
            each_owner_prunes_and_replaces_only_its_own, a_tenant_sees_and_uses_only_its_pools,
            concurrent_clients_a_new_leader_and_a_backup_agree_on_addresses,
@@ -309,4 +341,5 @@ SUITE_MAIN("cluster pools", a_name_gets_an_address_and_keeps_it, commands_take_n
            each_node_gets_the_advertisements_that_apply_to_it,
            advertisements_are_kept_shown_and_refused_with_their_cause,
            a_word_that_is_no_address_keeps_its_exit_code_without_managers,
-           a_transaction_in_parts_allocates_all_or_nothing)
+           a_transaction_in_parts_allocates_all_or_nothing, a_rollback_restores_the_name,
+           the_history_shows_drains_and_a_rollback_names_those_that_it_leaves)

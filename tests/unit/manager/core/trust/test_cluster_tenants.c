@@ -181,12 +181,12 @@ START_TEST(a_document_without_vip_gets_the_next_free_address_of_the_grant)
 }
 END_TEST
 
-START_TEST(a_forced_drain_ends_with_a_warning_while_the_last_backend_serves)
+START_TEST(a_forced_drain_does_not_end_while_the_last_backend_may_have_connections)
 {
 	begin_with_tenants();
 	cluster_must(&cluster, "vip " VIP " shop web tcp 80 10.1.1.11:80");
-	CHECK_RUN("ctl server drain host1 --yes --wait", 0, "reboot, but a VIP still depends on it");
-	CHECK_RUN("ctl server drain host1 --yes --wait -o json | tr -d ' \\n'", 0, "\"serving\":[\"10.1.1.11\"]");
+	CHECK_RUN("ctl server drain host1 --yes --wait=1", 3, "it is the last backend", "its agent does not answer");
+	CHECK_RUN("ctl server drain host1 --yes --wait=1 -o json | tr -d ' \\n'", 0, "\"serving\":[\"10.1.1.11\"]");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -217,4 +217,5 @@ SUITE_MAIN("cluster tenants", a_watch_of_events_follows_its_grant,
            groups_of_one_name_have_a_history_for_each_tenant,
            a_cluster_begins_closed_although_all_founders_restart_before_the_first_election,
            a_document_without_vip_gets_the_next_free_address_of_the_grant,
-           a_forced_drain_ends_with_a_warning_while_the_last_backend_serves, views_say_why_a_host_is_out_of_service)
+           a_forced_drain_does_not_end_while_the_last_backend_may_have_connections,
+           views_say_why_a_host_is_out_of_service)
