@@ -2,7 +2,7 @@
 //
 //   give      a VIP that has a VM keeps everything else. Any other loses its endpoints and its SNAT. A new one needs a tenant
 //   take      deletes the VIP unless it has endpoints, because a VIP without a use is invalid
-//   rollback  keeps pool and owner, so it cannot take a VIP from its owner. It restores the name that this owner had given
+//   rollback  keeps pool and owner, so it cannot take a VIP from its owner. It restores the name under the same owner
 //   backends  join or leave one endpoint, or all. The SNAT list stays. Repeating such an edit changes nothing
 #pragma once
 

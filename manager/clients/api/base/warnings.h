@@ -1,5 +1,5 @@
-// The list "warnings" of a result, which has all warnings of a change as sentences. Clients show this list, so an effect
-// that has a field of its own must be here too. Pure.
+// The list "warnings" of a result, which has all warnings of a change as sentences. Clients show this list, so an
+// effect that has a field of its own must be here too. Pure.
 //
 // A warning about one of several objects begins with that object's name and a colon.
 #pragma once

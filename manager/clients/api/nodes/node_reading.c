@@ -3,6 +3,7 @@
 
 #include "common/base/scope.h"
 #include "common/io/rpc/status_report.h"
+#include "common/model/node_state.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/node_json.h"
@@ -188,9 +189,10 @@ static int list_nodes(struct api_call *call, const json_t *args, enum object_kin
 	query_filter_set_text(r->prefix, sizeof r->prefix, json_get_text(args, "prefix"));
 	query_filter_set_text(r->text, sizeof r->text, json_get_text(args, "q"));
 	query_filter_set_text(r->state, sizeof r->state, json_get_text(args, "state"));
-	if (kind == OBJECT_HOST && (strcmp(r->state, "draining") == 0 || strcmp(r->state, "drained") == 0)) {
-		l.drain = json_get_text(args, "state");
-		text_copy(r->state, sizeof r->state, "drained"); // the leader selects both
+	const enum node_state state = node_state_parse(r->state);
+	if (kind == OBJECT_HOST && (state == NODE_DRAINING || state == NODE_DRAINED)) {
+		l.drain = node_state_name(state);
+		text_copy(r->state, sizeof r->state, host_drain_name(HOST_DRAINED)); // the leader selects both
 	}
 	query_filter_set_text(r->from.name, sizeof r->from.name, json_get_text(args, "cursor"));
 	if (strcmp(r->from.name, json_get_text(args, "cursor")) != 0)

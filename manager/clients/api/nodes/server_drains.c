@@ -159,8 +159,8 @@ int nodes_undrain_server(struct api_call *call, json_t *args, json_t **ret_resul
 
 // ---- progress ----
 
-// Returns true if the drain of a mux has ended, or if no connection is left on a host. A DIP that the managers could not
-// drain may get new connections at any time, so only its present ones count.
+// Returns true if the drain of a mux has ended, or if no connection is left on a host. A DIP that the managers could
+// not drain may get new connections at any time, so only its present ones count.
 static bool has_ended(const json_t *part)
 {
 	const json_t *dips = json_object_get(part, "dips");

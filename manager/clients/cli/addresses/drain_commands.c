@@ -142,8 +142,8 @@ static const char *format_left(const json_t *drain, const char *unknown, char bu
 	return json_given(drain, "left") != nullptr ? buf : unknown;
 }
 
-// Polls the progress of a DIP's or a host's drain until it ends or --wait is over, and sets "end" and "left" in `drain`.
-// It succeeds only if no connection is left.
+// Polls the progress of a DIP's or a host's drain until it ends or --wait is over, and sets "end" and "left" in
+// `drain`. It succeeds only if no connection is left.
 static enum status wait_for_connections(struct cli *cli, const char *operation, json_t *args, const char *target,
                                         json_t *drain)
 {

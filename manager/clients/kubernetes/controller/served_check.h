@@ -1,6 +1,6 @@
 // Finds out whether VIPs work. It waits up to a second for all connected muxes and agents to have them, and then asks the muxes whether
-// one announces them. An answer covers the tenant's next ANNOUNCE_HELD_MAX VIPs, from the asked one on. The same answers
-// give the verdict of `anantactl status` on each VIP.
+// one announces them. An answer covers the tenant's next ANNOUNCE_HELD_MAX VIPs, from the asked one on. The same
+// answers give the verdict of `anantactl status` on each VIP.
 #pragma once
 
 #include "common/model/objects/announce_gap.h"
