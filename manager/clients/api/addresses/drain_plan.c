@@ -65,6 +65,9 @@ int drain_plan_run(struct api_call *call, json_t *args, edit_fn *drain, json_t *
 		call->err = (struct error){};
 	}
 	TRY(drain(call, args, ret_result));
-	warnings_merge(*ret_result, json_object_get(plan, "warnings"));
+	if (json_array_size(json_object_get(plan, "warnings")) > 0) { // in the plan's order
+		warnings_merge(plan, json_object_get(*ret_result, "warnings"));
+		json_object_set(*ret_result, "warnings", json_object_get(plan, "warnings"));
+	}
 	return 0;
 }

@@ -118,6 +118,7 @@ static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_c
 		return refuse_edit(call, edit);
 	if (!c->change.is_delete)
 		TRY(vip_change_review(call, c));
+	c->is_new &= edit.kind == VIP_EDIT_GIVE; // the rollback of a deleted VIP answers 200
 	if (edit.n_open > 0 && s->schema.refusal.code != 0) // an older leader would ignore the ports
 		return error_copy(&call->err, &s->schema.refusal);
 	if (edit.kind == VIP_EDIT_GIVE)
