@@ -120,7 +120,8 @@ class Addresses(ApiTest):
         self.lab.anantactl("group", "apply", "-f", "-", stdin=json.dumps({"group": "spare", "tenant": "test", "rules": []}))
         self.addCleanup(self.lab.anantactl, "group", "delete", "test/spare")
         self.create(tenant="test", egress_pps=5)
-        self.assertTrue(self.placer.put(ATTACHMENT, place("host1", tenant="test"), replace=True, dry_run=True)["warnings"])
+        self.assertTrue(self.placer.put(ATTACHMENT, place("host1", tenant="test", egress_pps=0), replace=True, dry_run=True)["warnings"])
+        self.assertEqual(self.placer.put(ATTACHMENT, place("host1", tenant="test"), replace=True)["result"], "unchanged")
         self.assertFalse(self.placer.put(ATTACHMENT, place("host1", tenant="test"))["warnings"])
         read = self.viewer.get(ADDRESS).etag
         self.tenant().patch(ADDRESS, {"groups": ["spare"]}, if_match=read)
