@@ -54,6 +54,10 @@ struct agent_config;
 // Returns the hash by which the authorizations know a tenant, a VM or an interface. It is 0 for an empty name.
 uint64_t agent_config_hash_name(const struct agent_config *c, const char *name);
 
+// Returns true if the DIP may hold `n_wanted` entries of a table that is filled up to its reserve. `c` may be NULL.
+bool agent_config_reserve_admits(const struct agent_config *c, struct addr_ref dip, uint32_t capacity,
+                                 uint32_t n_wanted);
+
 // Returns the authorization with the key's VIP, DIP, port and protocol, or NULL if there is none.
 const struct ground *agent_config_find_authorization(const struct agent_config *c, const struct ground *key);
 

@@ -289,6 +289,13 @@ struct own_dips {
 	struct ip_addr *list; // ascending
 };
 
+// Whose VM is behind a port, and its part of the reserves of the host's tables (common/base/reserve.h).
+struct port_tenancy {
+	uint64_t vip_tenants; // the sum of the 32-bit hashes of the tenants of its DIPs' VIPs
+	uint32_t n_vips;
+	uint32_t n_parts; // each of its DIPs has one of so many; 0: the host has no reserves
+};
+
 struct agent_config {
 	uint64_t version; // of the store it was built from
 	uint16_t n_ports; // size of ports[], used or not
@@ -374,6 +381,8 @@ struct agent_config {
 	// It is also true of martians, so that the burst path asks once for both.
 	bool is_unusual[2][256];
 	struct addr_map vip_options; // VIP -> enum vip_option, if it has any
+	bool has_reserves; // VMs of several tenants are here
+	struct port_tenancy tenancy[AGENT_PORTS_MAX];
 	// agent_config_place fills these (placement.h). They are all 0 with one shard.
 	uint8_t shard_of_port[AGENT_PORTS_MAX];
 	uint8_t shard_of_block[2][(UINT16_MAX + 1) / AGENT_BLOCK_UNIT]; // by family, and port of the outside address

@@ -1,6 +1,8 @@
 // The authorizations of a snapshot (config.h). authorizations.h describes them.
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/reserve.h"
 #include "common/model/objects/covered.h"
 #include "hostagent/core/config/config_build.h"
 
@@ -169,6 +171,17 @@ static void remove_authorization(struct agent_config *c, const struct ground *ke
 		map_remove(MAP_OF(&grounds, &c->grounds), (uint32_t)(g - c->grounds.slots));
 }
 
+// Counts the VIP of an AUTHORIZATION_PAIR for its DIP's port, just before the pair is put or removed.
+static void count_pair(struct agent_config *c, const struct ground *pair, int by)
+{
+	const uint16_t port = agent_config_lookup_dip(c, pair->dip);
+	const struct ground *present = find_authorization(c, pair);
+	if (port == AGENT_NO_PORT || (present != nullptr) == (by > 0))
+		return;
+	c->tenancy[port].vip_tenants += (uint64_t)by * (uint32_t)(by > 0 ? pair : present)->tenant;
+	c->tenancy[port].n_vips += (uint32_t)by;
+}
+
 // Counts a DIP's authorization for a part of a VIP in or out. Only the first call for a DIP takes effect. A DIP that is
 // no longer listed keeps the port that it had.
 static void count_part(struct config_build *b, struct ground g, const struct ip_addr *dip, bool is_listed, int by)
@@ -177,6 +190,7 @@ static void count_part(struct config_build *b, struct ground g, const struct ip_
 	if (agent_config_authorization_of_dip(b->config, g.dip) == nullptr || addr_ref_equal(g.vip, g.dip))
 		return;
 	const struct ground pair = { .vip = g.vip, .dip = g.dip, .protocol = AUTHORIZATION_PAIR, .tenant = g.tenant };
+	count_pair(b->config, &pair, by);
 	if (by < 0) {
 		remove_authorization(b->config, &g);
 		remove_authorization(b->config, &pair);
@@ -237,4 +251,63 @@ void config_count_grounds(struct config_build *b, const struct vip_config *vip, 
 int config_init_grounds(struct agent_config *c)
 {
 	return map_init(MAP_OF(&grounds, &c->grounds));
+}
+
+// ---- The reserves of the host's tables ----
+
+struct port_owner {
+	uint32_t tenant; // a hash; 0: none
+	uint16_t port;
+	uint32_t n_dips;
+};
+
+// A VM without a tenant counts for that of its VIPs. With VIPs of several tenants, it counts as a further one.
+static struct port_owner find_owner(const struct config_build *b, uint16_t port)
+{
+	const struct agent_config *c = b->config;
+	const struct port_tenancy *t = &c->tenancy[port];
+	struct port_owner owner = { .tenant = t->n_vips > 0 ? (uint32_t)(t->vip_tenants / t->n_vips) : 0, .port = port };
+	for (int family = 0; family < 2; family++)
+		for (uint32_t i = c->dips_of_port[port][family]; i != 0; i = c->dips[i - 1].next_of_port, owner.n_dips++) {
+			const struct dip_policy *policy = store_lookup_policy(b->store, &c->dips[i - 1].dip);
+			if (policy != nullptr && policy->tenant[0] != '\0')
+				owner.tenant = (uint32_t)agent_config_hash_name(c, policy->tenant);
+		}
+	return owner;
+}
+
+static int compare_owners(const void *a, const void *b)
+{
+	const uint32_t x = ((const struct port_owner *)a)->tenant;
+	const uint32_t y = ((const struct port_owner *)b)->tenant;
+	return (x > y) - (x < y);
+}
+
+void config_divide_reserves(struct config_build *b)
+{
+	struct agent_config *c = b->config;
+	struct port_owner owners[AGENT_PORTS_MAX];
+	uint32_t n = 0;
+	for (uint16_t port = 0; port < c->n_ports; port++)
+		if (c->ports[port].has_dip)
+			owners[n++] = find_owner(b, port);
+	qsort(owners, n, sizeof *owners, compare_owners);
+	uint32_t n_tenants = 0;
+	for (uint32_t i = 0; i < n; i++)
+		n_tenants += i == 0 || owners[i].tenant != owners[i - 1].tenant;
+	c->has_reserves = n_tenants > 2 || (n_tenants == 2 && owners[0].tenant != 0);
+	for (uint32_t first = 0, end = 0; first < n; first = end) {
+		uint32_t n_dips = 0;
+		for (; end < n && owners[end].tenant == owners[first].tenant; end++)
+			n_dips += owners[end].n_dips;
+		for (uint32_t i = first; i < end; i++)
+			c->tenancy[owners[i].port].n_parts = c->has_reserves ? n_tenants * n_dips : 0;
+	}
+}
+
+bool agent_config_reserve_admits(const struct agent_config *c, struct addr_ref dip, uint32_t capacity,
+                                 uint32_t n_wanted)
+{
+	const uint16_t port = c != nullptr ? agent_config_lookup_dip(c, dip) : AGENT_NO_PORT;
+	return port == AGENT_NO_PORT || reserve_admits(capacity, n_wanted, c->tenancy[port].n_parts);
 }

@@ -73,6 +73,7 @@ void config_fini_owners(struct agent_config *c);
 void config_set_dip_grounds(struct config_build *b);
 void config_count_grounds(struct config_build *b, const struct vip_config *vip, const struct vip_history *history,
                           int by);
+void config_divide_reserves(struct config_build *b); // after each change of VIPs or policies
 int config_init_grounds(struct agent_config *c); // ERR_NO_MEMORY
 
 // After config_count_fastpath. config_wholes.c

@@ -238,6 +238,8 @@ void config_end_vips(struct config_build *b)
 	config_end_services(b);
 	if (b->code == 0 && (b->is_new || b->has_snat_change))
 		config_set_snats(b);
+	if (b->code == 0)
+		config_divide_reserves(b);
 }
 
 int config_init_vips(struct agent_config *c)

@@ -225,7 +225,8 @@ static void on_lease(struct snat *s, const struct agent_config *config, const st
 	    s->blocks[known].epoch == o->epoch && s->blocks[known].n_blocks * SNAT_UNIT_PORTS == o->n_ports)
 		return;
 	uint32_t n_missing = clear_range(s, o, slot);
-	if (n_missing > s->n_free_blocks || !snat_list_has_room(s, slot, o->vip, o->n_ports / SNAT_UNIT_PORTS)) {
+	if (snat_lacks_blocks(s, config, slot, n_missing) ||
+	    !snat_list_has_room(s, slot, o->vip, o->n_ports / SNAT_UNIT_PORTS)) {
 		give_back(s, o);
 		return;
 	}

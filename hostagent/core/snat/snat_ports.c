@@ -142,7 +142,8 @@ static enum search choose_tcp(struct snat *s, const struct flow_table *flows, co
 }
 
 // The DIP:port's own port, or one that is nobody's.
-APART static enum search choose_mapped(struct snat *s, const struct flow_table *flows, const struct agent_snat *policy,
+APART static enum search choose_mapped(struct snat *s, const struct flow_table *flows,
+                                       const struct agent_config *config, const struct agent_snat *policy,
                                        struct flow_tuple *tuple, struct snat_choice *choice)
 {
 	struct snat_dip *d = &s->dips[choice->slot];
@@ -155,7 +156,9 @@ APART static enum search choose_mapped(struct snat *s, const struct flow_table *
 		return is_free ? FOUND : NOTHING_FREE;
 	}
 	widen_window(d, policy, d->n_mapped[protocol] + 1);
-	if (d->n_mapped[protocol] >= snat_leased_ports(d) || s->n_mappings == s->limits.n_mappings)
+	if (d->n_mapped[protocol] >= snat_leased_ports(d))
+		return NOTHING_FREE;
+	if (s->n_mappings >= reserve_start(s->limits.n_mappings) && snat_lacks_mapping(s, config, choice->slot))
 		return NOTHING_FREE;
 	struct walk w = walk_begin(d, d->cursor[protocol]);
 	enum search found = SEARCH_GOES_ON;
@@ -242,7 +245,7 @@ enum snat_outcome snat_choose(struct snat *s, const struct flow_table *flows, co
 	if (!s->is_rebuilt)
 		return hold_or_refuse(s, ret_choice, tuple, NOTHING_FREE, is_last);
 	enum search search = tuple->protocol == IP_PROTO_TCP ? choose_tcp(s, flows, policy, tuple, ret_choice)
-	                                                     : choose_mapped(s, flows, policy, tuple, ret_choice);
+	                                                     : choose_mapped(s, flows, config, policy, tuple, ret_choice);
 	if (search == FOUND)
 		return SNAT_CHOSEN;
 	return hold_or_refuse(s, ret_choice, tuple, search, is_last);

@@ -93,3 +93,24 @@ void snat_slot_remove(struct snat *s, uint16_t slot)
 	s->dips[d->common].n_sources--;
 	s->n_sources--;
 }
+
+bool snat_lacks_mapping(const struct snat *s, const struct agent_config *config, uint16_t slot)
+{
+	uint32_t n_wanted = 1;
+	for (uint16_t i = s->dips[slot].common; i != SNAT_NO_SLOT; i = s->dips[i].sibling)
+		n_wanted += s->dips[i].n_mapped[MAPPED_UDP] + s->dips[i].n_mapped[MAPPED_ICMP];
+	return s->n_mappings == s->limits.n_mappings ||
+	       !agent_config_reserve_admits(config, s->dips[slot].dip, s->limits.n_mappings, n_wanted);
+}
+
+// The leases that come before the rebuild are those of the last process, which may use the reserve.
+bool snat_lacks_blocks(const struct snat *s, const struct agent_config *config, uint16_t slot, uint32_t n_blocks)
+{
+	const uint32_t capacity = s->limits.n_blocks;
+	if (n_blocks == 0 || !s->is_rebuilt || capacity - s->n_free_blocks + n_blocks <= reserve_start(capacity))
+		return n_blocks > s->n_free_blocks;
+	uint32_t n_wanted = n_blocks;
+	for (uint16_t i = s->dips[slot].common; i != SNAT_NO_SLOT; i = s->dips[i].sibling)
+		n_wanted += s->dips[i].n_all_blocks;
+	return n_blocks > s->n_free_blocks || !agent_config_reserve_admits(config, s->dips[slot].dip, capacity, n_wanted);
+}

@@ -14,6 +14,7 @@
 // leases that ended until then, and 40 ns for each flow on them.
 #pragma once
 
+#include "common/base/reserve.h"
 #include "common/base/token_bucket.h"
 #include "common/model/lease.h"
 #include "hostagent/core/config/config.h"
@@ -292,6 +293,11 @@ static inline uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip
 uint16_t snat_source_lookup(const struct snat *s, struct addr_ref dip, struct addr_ref vip);
 uint16_t snat_slot_ensure(struct snat *s, struct addr_ref dip, struct addr_ref source); // source 0: the common one
 void snat_slot_remove(struct snat *s, uint16_t slot);
+
+// Returns true if the slot's DIP gets no further mapping. The table must be filled up to its reserve (reserve.h).
+bool snat_lacks_mapping(const struct snat *s, const struct agent_config *config, uint16_t slot);
+// Returns true if the slot's DIP does not get so many further blocks, because too few are left outside the reserve.
+bool snat_lacks_blocks(const struct snat *s, const struct agent_config *config, uint16_t slot, uint32_t n_blocks);
 
 static inline struct addr_ref snat_source_of(const struct flow_tuple *t)
 {

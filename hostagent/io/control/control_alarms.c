@@ -161,8 +161,10 @@ static void note_flows(struct control *c)
 	const uint64_t n_of_dips = data_plane_count_drops(c->dp, DROP_DIP_FLOWS_FULL);
 	struct refused_flows *r = &c->refused_flows;
 	if (n_of_table != r->n_of_table)
-		node_trouble_begin(&c->troubles, TROUBLE_FLOWS_REFUSED, "flows",
-		                   "new flows are refused, because the table is full (max_flows is %u)", c->config->max_flows);
+		node_trouble_begin(
+			&c->troubles, TROUBLE_FLOWS_REFUSED, "flows",
+			"new flows are refused, because the table is full or kept for other tenants (max_flows is %u)",
+			c->config->max_flows);
 	else if (n_of_dips != r->n_of_dips)
 		node_trouble_begin(&c->troubles, TROUBLE_FLOWS_REFUSED, "flows",
 		                   "new flows are refused, because a backend has as many as it may (max_dip_flows is %u)",

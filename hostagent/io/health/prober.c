@@ -14,6 +14,7 @@ struct job {
 	struct prober *prober;
 	struct job *next; // of the free ones
 	uint64_t attempt;
+	uint8_t tenant;
 };
 
 struct prober {
@@ -151,12 +152,19 @@ static void release(struct prober *p)
 	memory_free(p);
 }
 
+static void free_job(struct prober *p, struct job *j)
+{
+	j->next = p->free;
+	p->free = j;
+	p->probes.sockets.n_open--;
+	p->probes.sockets.n_of_tenant[j->tenant]--;
+}
+
 static void on_socket_closed(struct probe_socket *s)
 {
 	struct job *j = (struct job *)s;
 	struct prober *p = j->prober;
-	j->next = p->free;
-	p->free = j;
+	free_job(p, j);
 	if (!p->is_closing)
 		turn(p);
 	release(p);
@@ -171,11 +179,13 @@ static void begin(struct prober *p, const struct probe_target *t)
 	p->free = j->next;
 	p->n_open++;
 	j->attempt = attempt;
+	j->tenant = t->tenant;
+	p->probes.sockets.n_open++;
+	p->probes.sockets.n_of_tenant[j->tenant]++;
 	p->counters.probes_begun++;
 	if (probe_socket_begin(&j->socket, &p->sockets, &what, t->timeout_ms, &err) == 0)
 		return;
-	j->next = p->free;
-	p->free = j;
+	free_job(p, j);
 	p->n_open--;
 	if (p->counters.probes_not_made == 0)
 		log_error("probe-not-made", "text=\"%s\"", err.text); // the first; then they are counted
@@ -296,6 +306,7 @@ int prober_create(const struct prober_config *config, struct prober **ret_prober
 		                                       .on_result = on_result,
 		                                       .on_closed = on_socket_closed };
 	probes_init(&p->probes, seed);
+	p->probes.sockets.capacity = PROBER_SOCKETS;
 	token_bucket_init(&p->events, PROBER_EVENTS_PER_S, PROBER_EVENTS_BURST, time_now());
 	uv_timer_init(config->loop, &p->due);
 	p->due.data = p;

@@ -13,6 +13,7 @@ struct wish {
 	struct probe_what what;
 	struct probe_endpoint endpoint;
 	const struct probe *probe; // of the store
+	uint8_t tenant;
 };
 
 struct plan {
@@ -50,6 +51,7 @@ static struct wish make_wish(const struct store *store, const struct vip_config 
 		.what = probe_what_of(&e->probe, d),
 		.endpoint = { .dip = d->dip, .vip = vip->vip, .protocol = e->protocol, .port = e->port },
 		.probe = &e->probe,
+		.tenant = (uint8_t)hash_bytes(vip->tenant, strlen(vip->tenant), 0),
 	};
 	w.what.private_address = private_address_of(store, vip, &d->dip);
 	w.what.is_machine = dip_info_is_machine(store_lookup_dip(store, &d->dip));
@@ -121,7 +123,7 @@ static void make_targets(struct plan *plan)
 	for (uint32_t i = 0; i < plan->n; i++) {
 		struct wish *w = &plan->wishes[i];
 		if (i == 0 || compare_wishes(w - 1, w) != 0)
-			plan->targets[plan->n_targets++] = (struct probe_target){ .what = w->what };
+			plan->targets[plan->n_targets++] = (struct probe_target){ .what = w->what, .tenant = w->tenant };
 		add_wish(&plan->targets[plan->n_targets - 1], w->probe);
 		w->endpoint.target = plan->n_targets - 1;
 		plan->endpoints[i] = w->endpoint;
@@ -157,6 +159,7 @@ static void keep_target(const struct probes *p, struct probe_target *t, struct m
 		return;
 	struct probe_target wanted = *t;
 	*t = *old;
+	t->tenant = wanted.tenant;
 	t->interval_ms = wanted.interval_ms;
 	t->timeout_ms = wanted.timeout_ms;
 	t->health.up = wanted.health.up;
@@ -238,7 +241,11 @@ static void take_over(struct probes *p, const struct plan *plan)
 	p->has_words = true;
 	p->n_awaited = 0;
 	p->n_unknown = 0;
+	p->n_tenants = 0;
+	bool has_tenant[UINT8_MAX + 1] = {};
 	for (uint32_t i = 0; i < p->n_targets; i++) {
+		p->n_tenants += !has_tenant[p->targets[i].tenant];
+		has_tenant[p->targets[i].tenant] = true;
 		p->n_awaited += p->targets[i].is_awaited;
 		p->n_unknown += p->targets[i].health.verdict == PROBE_UNKNOWN;
 	}
@@ -252,7 +259,7 @@ bool probes_are_concerned(const struct store *store, const char *host, const str
 		struct wish_walk before = { .store = store, .host = host, .vip = change->vips[i].config };
 		struct wish_walk now = { .store = store, .host = host, .vip = store_lookup_vip(store, &change->vips[i].addr) };
 		while (next_wish(&before, &was))
-			if (!next_wish(&now, &is) || compare_wishes(&was, &is) != 0 ||
+			if (!next_wish(&now, &is) || was.tenant != is.tenant || compare_wishes(&was, &is) != 0 ||
 			    compare_endpoints(&was.endpoint, &is.endpoint) != 0 ||
 			    !fields_equal(&probe_record, was.probe, is.probe))
 				return true;

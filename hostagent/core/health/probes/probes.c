@@ -82,17 +82,29 @@ bool probes_due(struct probes *p, struct mono_time *ret_due)
 	return true;
 }
 
+static bool has_socket(const struct probes *p, const struct probe_target *t)
+{
+	const struct probe_sockets *s = &p->sockets;
+	return s->n_open < reserve_start(s->capacity) ||
+	       reserve_admits(s->capacity, s->n_of_tenant[t->tenant] + 1u, p->n_tenants);
+}
+
 const struct probe_target *probes_next(struct probes *p, struct mono_time now)
 {
 	freshen_queue(p);
-	const struct due_entry *first = due_queue_peek(&p->queue);
-	if (first == NULL || mono_is_before(now, first->at))
-		return NULL;
-	struct probe_target *t = &p->targets[first->number];
-	due_queue_drop(&p->queue);
-	t->attempt = ++p->n_attempts;
-	t->due = next_due(p, t, now);
-	return t;
+	const struct due_entry *first;
+	while ((first = due_queue_peek(&p->queue)) != nullptr && !mono_is_before(now, first->at)) {
+		struct probe_target *t = &p->targets[first->number];
+		due_queue_drop(&p->queue);
+		if (!has_socket(p, t)) {
+			due_queue_put(&p->queue, mono_add_us(now, PROBE_RETRY_US), (uint32_t)(t - p->targets));
+			continue;
+		}
+		t->attempt = ++p->n_attempts;
+		t->due = next_due(p, t, now);
+		return t;
+	}
+	return nullptr;
 }
 
 uint32_t probes_n_waiting(const struct probes *p, struct mono_time now)

@@ -22,6 +22,7 @@
 #pragma once
 
 #include "common/base/due_queue.h"
+#include "common/base/reserve.h"
 #include "common/model/dip_traffic.h"
 #include "common/model/objects/health.h"
 #include "common/model/objects/store.h"
@@ -32,6 +33,7 @@
 
 #define PROBE_SPREAD_MS 500
 #define PROBE_HANDSHAKES_PER_S 10 // of one DIP
+constexpr uint32_t PROBE_RETRY_US = 50000; // for a probe that may not have a socket of the reserve
 
 enum probe_port { PROBE_PORT_UNKNOWN = 0, PROBE_PORT_OPEN, PROBE_PORT_MISSING };
 
@@ -42,6 +44,7 @@ struct probe_target {
 	struct probe_health health;
 	enum probe_port port;
 	uint8_t mac[6]; // the VM's, as configured; all 0 until it is learnt
+	uint8_t tenant; // a hash of that of its VIP
 	bool is_awaited; // the whole report waits for its first result
 	uint64_t attempt; // that is under way; 0: none
 	struct mono_time due; // the next one
@@ -64,7 +67,16 @@ static inline struct traffic_key probe_endpoint_key(const struct probe_endpoint 
 	return (struct traffic_key){ .vip = e->vip, .dip = e->dip, .port = e->port, .protocol = e->protocol };
 }
 
+// The sockets of the probes that are under way, which the edge counts. They have a reserve (common/base/reserve.h).
+struct probe_sockets {
+	uint32_t capacity;
+	uint32_t n_open;
+	uint16_t n_of_tenant[UINT8_MAX + 1];
+};
+
 struct probes {
+	struct probe_sockets sockets;
+	uint32_t n_tenants;
 	uint64_t seed;
 	uint64_t n_attempts;
 	uint32_t n_targets;

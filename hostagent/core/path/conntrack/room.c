@@ -98,10 +98,19 @@ static bool datagram_gives_way(struct agent *a, uint32_t at, uint16_t own)
 
 // ---- The order ----
 
-static bool table_gives_way(struct agent *a, uint16_t own)
+static bool is_full_for(const struct agent *a, uint32_t at)
+{
+	if (flow_table_is_full(&a->flows))
+		return true;
+	return a->flows.n_flows >= agent_flows_unreserved(a) && at != DIP_FLOWS_NO_PLACE &&
+	       !agent_config_reserve_admits(a->config, dip_flows_dip_at(&a->dip_flows, at), a->flows.capacity,
+	                                    a->dip_flows.n_flows[at] + 1);
+}
+
+static bool table_gives_way(struct agent *a, uint32_t at, uint16_t own)
 {
 	(void)agent_flows_expire(a, FLOWS_FULL_BUDGET, false);
-	if (!flow_table_is_full(&a->flows))
+	if (!is_full_for(a, at))
 		return true;
 	const struct dip_flows *f = &a->dip_flows;
 	uint32_t flooded = dip_flows_most(f->n_evictable);
@@ -135,13 +144,13 @@ static enum drop_reason find_room(struct agent *a, uint32_t at, uint16_t own)
 	if (f->n_flows[at] >= a->settings.max_dip_flows && !datagram_gives_way(a, at, own) &&
 	    !may_exceed_limit(a, at, own) && !give_way(a, at, true))
 		return DROP_DIP_FLOWS_FULL;
-	return flow_table_is_full(&a->flows) && !table_gives_way(a, own) ? DROP_FLOW_TABLE_FULL : DROP_NONE;
+	return is_full_for(a, at) && !table_gives_way(a, at, own) ? DROP_FLOW_TABLE_FULL : DROP_NONE;
 }
 
 COLD_PATH enum drop_reason agent_flows_give_way(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint)
 {
 	const uint32_t at = dip_flows_place(&a->dip_flows, t->dip);
-	const bool needs_meter = a->dip_flows.n_flows[at] >= a->settings.max_dip_flows || flow_table_is_full(&a->flows);
+	const bool needs_meter = a->dip_flows.n_flows[at] >= a->settings.max_dip_flows || is_full_for(a, at);
 	const enum drop_reason reason =
 		find_room(a, at, is_to_endpoint && needs_meter ? metering_meter_of_endpoint(a, t) : METER_NONE);
 	if (reason != DROP_NONE)

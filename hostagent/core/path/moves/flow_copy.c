@@ -211,8 +211,10 @@ static bool take(struct agent *a, struct addr_ref dip, const struct flow_record 
 		return false;
 	if (!make_way(a, &tuple, replaces))
 		return true;
-	struct flow_entry *e =
-		agent_flows_make_room(a, &tuple, false) == DROP_NONE ? flow_table_insert(&a->flows, &tuple, r->state) : nullptr;
+	const enum drop_reason no_room = agent_flows_make_room(a, &tuple, false);
+	// An open connection may use the reserve.
+	const bool has_room = no_room == DROP_NONE || (no_room == DROP_FLOW_TABLE_FULL && !flow_table_is_full(&a->flows));
+	struct flow_entry *e = has_room ? flow_table_insert(&a->flows, &tuple, r->state) : nullptr;
 	if (e == nullptr)
 		return false;
 	const uint32_t ahead_s = a->flows.now_s + FLOW_COPY_SEEN_S;

@@ -362,7 +362,81 @@ START_TEST(a_vms_packet_of_a_lost_flow_is_dropped_without_room)
 }
 END_TEST
 
-SUITE_MAIN("agent flow room", the_flows_of_a_vm_that_is_gone_end_by_and_by_and_those_of_others_stay,
+static void put_service(const char *vip, const char *tenant, const char *dip)
+{
+	struct vip_config *v = fixture_service(vip, dip);
+	ck_assert(text_copy(v->tenant, sizeof v->tenant, tenant));
+	fixture_change(&f, test_put_vip(v));
+}
+
+// Opens connections to a VM until it is refused, and returns their number.
+static uint32_t fill(const char *dip)
+{
+	static uint32_t client;
+	uint32_t n = 0;
+	for (; agent_flows_make_room(&f.agent, &(struct flow_tuple){ .dip = test_ref4(dip) }, false) == DROP_NONE; n++)
+		(void)establish(dip, 80, client++);
+	return n;
+}
+
+START_TEST(the_reserve_of_the_table_is_kept_only_if_another_tenant_is_there)
+{
+	static const struct {
+		const char *tenant;
+		uint32_t max_dip_flows;
+		uint32_t n_first;
+		uint32_t n_second;
+	} rows[] = {
+		{ "shop", 512, 512, 512 }, { "chat", 896, 896, 64 }, { "chat", 1000, 1000, 24 }, { "chat", 512, 512, 384 }
+	};
+	for (size_t i = 0; i < 2 * countof(rows); i++) {
+		set_up(1024, rows[i / 2].max_dip_flows, 1024);
+		const struct ip_addr vip = test_addr(VIP);
+		fixture_change(&f, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &vip), .is_delete = true });
+		if (i % 2 == 0) {
+			fixture_change(&f, test_put_policy(VM1, rows[i / 2].tenant, ""));
+			fixture_change(&f, test_put_policy(VM2, "shop", ""));
+		} else {
+			put_service("203.0.113.31", rows[i / 2].tenant, VM1);
+			put_service("203.0.113.32", "shop", VM2);
+		}
+		ck_assert_uint_eq(fill(VM1), rows[i / 2].n_first);
+		ck_assert_uint_eq(fill(VM2), rows[i / 2].n_second);
+		ck_assert_uint_eq(n_established(), rows[i / 2].n_first + rows[i / 2].n_second);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(one_tenant_cannot_take_all_snat_blocks_or_mappings)
+{
+	set_up(4096, 4096, 4096);
+	fixture_change(&f, test_put_policy(VM1, "chat", ""));
+	fixture_change(&f, test_put_policy(VM2, "shop", ""));
+	fixture_add_snat(&f, nullptr);
+	struct snat *s = f.agent.snat;
+	for (uint16_t i = 0; i < 64; i++)
+		fixture_lease(&f, "203.0.113.20", VM1, (uint16_t)(1024 + 8 * i), 8, 1);
+	ck_assert_uint_eq(s->n_free_blocks, 8);
+	fixture_lease(&f, "203.0.113.20", VM2, 2048, 32, 1);
+	ck_assert_uint_eq(s->n_free_blocks, 4);
+	s->limits.n_mappings = 64;
+	for (uint16_t port = 0; port < 2; port++) {
+		for (uint16_t i = 0; i < 100; i++) {
+			struct test_tuple t = vm_tuple(port == 0 ? VM1 : VM2, 40000 + i, "198.51.100.7", 5000);
+			t.src_mac = port == 0 ? &FIXTURE_VM1_MAC : &FIXTURE_VM2_MAC;
+			struct test_frame frame = test_udp(&t, "x", 1);
+			(void)fixture_outbound(&f, port, &frame);
+		}
+		ck_assert_uint_eq(s->n_mappings, port == 0 ? 56 : 60);
+	}
+	fixture_fini(&f);
+}
+END_TEST
+
+SUITE_MAIN("agent flow room", the_reserve_of_the_table_is_kept_only_if_another_tenant_is_there,
+           one_tenant_cannot_take_all_snat_blocks_or_mappings,
+           the_flows_of_a_vm_that_is_gone_end_by_and_by_and_those_of_others_stay,
            a_syn_flood_costs_none_of_100000_established_connections,
            half_open_flows_of_a_dip_stay_within_its_quota_and_the_oldest_go,
            unanswered_udp_gives_way_and_answered_udp_does_not,

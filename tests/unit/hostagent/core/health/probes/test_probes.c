@@ -631,7 +631,36 @@ START_TEST(only_changes_of_local_probes_need_a_new_plan)
 }
 END_TEST
 
-SUITE_MAIN("agent probes", the_data_plane_hears_of_udp_endpoints_from_the_first_failure_on,
+START_TEST(the_hanging_probes_of_one_tenant_leave_sockets_for_another)
+{
+	set_up();
+	struct vip_config *v = probe_vip("203.0.113.1", 32);
+	for (uint16_t i = 0; i < 32; i++) {
+		struct probe probe = every_second;
+		probe.port = 1000 + i;
+		probe_vip_add(v, 80 + i, DIP1, &probe);
+	}
+	probe_store_put_vip(&store, v);
+	v = probe_vip("203.0.113.2", 1);
+	ck_assert(text_copy(v->tenant, sizeof v->tenant, "other"));
+	probe_vip_add(v, 80, DIP2, &every_second);
+	probe_store_put_vip(&store, v);
+	configure();
+	probes.sockets.capacity = 16;
+	for (uint32_t round = 0; round < 2; round++) {
+		open_port(round == 0 ? DIP1 : DIP2);
+		now = mono_add_us(now, SECOND);
+		for (const struct probe_target *t; (t = probes_next(&probes, now)) != nullptr; probes.sockets.n_open++)
+			probes.sockets.n_of_tenant[t->tenant]++;
+		ck_assert_uint_eq(probes.sockets.n_open, 14 + round);
+		ck_assert_uint_eq(probes_n_waiting(&probes, now), 18);
+	}
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("agent probes", the_hanging_probes_of_one_tenant_leave_sockets_for_another,
+           the_data_plane_hears_of_udp_endpoints_from_the_first_failure_on,
            endpoints_that_ask_the_same_of_a_dip_share_one_probe,
            a_new_agent_probes_its_own_server_at_once_and_spreads_the_probes_of_vms,
            nothing_is_probed_until_its_interface_is_known_to_be_there, the_first_result_decides_and_later_ones_in_a_row,
