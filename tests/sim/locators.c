@@ -138,9 +138,14 @@ static void follow_plan(struct sim *s)
 {
 	const uint32_t n_nodes = s->options.n_muxes + s->options.n_hosts;
 	struct held_versions *held = memory_array(n_nodes, sizeof *held);
-	struct locator_acks acks = { find_host_version, &(struct all_held){ s, held }, UINT64_MAX, held, n_nodes };
+	const char **hosts = memory_array(n_nodes, sizeof *hosts);
+	struct locator_acks acks = { find_host_version, &(struct all_held){ s, held }, UINT64_MAX, held, n_nodes, hosts };
 	struct change_list changes = { 0 };
-	CHECK(held != NULL);
+	CHECK(held != NULL && hosts != NULL);
+	for (uint32_t i = 0; i < s->state.store.hosts.n; i++) {
+		const struct node_info *host = store_host(&s->state.store, i);
+		hosts[node_of_host(s, be32_to(ip_addr_to_v4(&host->addr)) - HOST_BASE)] = host->name;
+	}
 	for (uint32_t node = 0; node < n_nodes; node++) {
 		held[node] = find_held_versions(s, node);
 		if (node < s->options.n_muxes && held[node].latest == UINT64_MAX && held[node].acknowledged < acks.of_muxes)
@@ -150,6 +155,7 @@ static void follow_plan(struct sim *s)
 		acks.of_muxes = 0;
 	CHECK(locator_plan_next(&s->locator_plan, &s->state.store, &s->state.index, &acks, &changes) == 0);
 	memory_free(held);
+	memory_free(hosts);
 	for (uint32_t i = 0; i < changes.n; i++)
 		s->stats.locator_steps += changes.items[i].key.kind == OBJECT_DIP;
 	if (changes.n > 0)

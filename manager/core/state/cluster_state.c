@@ -279,6 +279,8 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 	if (code == 0)
 		code = cluster_state_check_sizes(s, p, err);
 	if (code == 0)
+		code = cluster_state_check_guarantees(s, p, err);
+	if (code == 0)
 		code = check_lease_room(s, &p->touched, err);
 	if (code != 0)
 		cluster_state_name_members(s, &p->author, err);

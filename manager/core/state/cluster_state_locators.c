@@ -1,5 +1,6 @@
 // Applies the decisions about locators (manager/core/state/locator_rules.h).
 #include "common/base/scope.h"
+#include "common/model/schema.h"
 #include "manager/core/state/locator_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 
@@ -73,6 +74,10 @@ static int end_rest(struct cluster_state *s, const struct change *c, struct prog
 	struct change end = { .key = c->key, .is_delete = true };
 	if (c->is_delete || rest == nullptr || rest->version != c->locator_rest.version)
 		return 0;
+	if (s->store.schema >= SCHEMA_GUARANTEES && c->locator_rest.networks != 0) { // it goes on for these
+		end = (struct change){ .key = c->key, .locator_rest = *rest };
+		end.locator_rest.networks &= c->locator_rest.networks;
+	}
 	return cluster_state_put(s, &end, p, err);
 }
 

@@ -150,6 +150,10 @@ NODISCARD int cluster_state_check_untouched(const struct cluster_state *s, const
 // ERR_LIMIT: the changes so far have enlarged a tenant beyond its quota, or the cluster's documents beyond a limit. ERR_NO_MEMORY.
 NODISCARD int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err);
 
+// Fails with ERR_LIMIT if the changes so far take what is guaranteed to other tenants, and with ERR_NO_MEMORY.
+NODISCARD int cluster_state_check_guarantees(const struct cluster_state *s, const struct progress *p,
+                                             struct error *err);
+
 // What undoes the changes of VIPs, networks and security groups, by key, then in the order of the command.
 struct old_vips {
 	uint32_t n;

@@ -18,6 +18,7 @@ struct locator_acks {
 	uint64_t of_muxes; // the least version of those that are connected; 0: none is
 	const struct held_versions *nodes; // of all hosts and muxes, also those that are away
 	uint32_t n_nodes;
+	const char *const *hosts; // the name of each of `nodes` that is a host, or NULL. Without it, all count as muxes
 };
 
 // All 0 is a plan that has not begun. It belongs to one leader.

@@ -3,8 +3,12 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/base/scope.h"
 #include "common/model/objects/covered.h"
+#include "common/model/schema.h"
 #include "common/model/value_text.h"
+#include "manager/core/state/guarantee.h"
+#include "manager/core/state/sharing_rules.h"
 
 #define SHARED_FRACTION 4 // shared addresses take at most a quarter of a host's addresses, since tenants create them
 
@@ -80,14 +84,59 @@ static bool is_in_use(const struct store *store, const struct state_index *index
 	return addr_index_count(&index->holders, key) > 0 || addr_index_count(&index->in_history, key) > 0;
 }
 
+uint32_t locator_rules_count_candidates(const struct store *store, const char *name, const struct ip_addr *family)
+{
+	const struct node_info *host = store_lookup_host(store, name);
+	const struct ip_prefix *prefix;
+	uint32_t n = 0;
+	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != nullptr; i++)
+		if (is_usable(store, host, prefix, family))
+			n += count_candidates(prefix);
+	return n;
+}
+
+const struct locator_rest *locator_rules_next_rest(const struct store *store, const char *name,
+                                                   struct locator_cursor *cursor)
+{
+	const struct node_info *host = store_lookup_host(store, name);
+	for (const struct ip_prefix *prefix; (prefix = prefix_at(host, cursor->outer)) != nullptr;) {
+		const struct ip_addr lowest = addr_range_of_prefix(prefix).first;
+		const struct object_key first = object_key_of_addr(OBJECT_LOCATOR_REST, &lowest);
+		const uint32_t i = store_seek(&store->locator_rests, &first) + cursor->inner++;
+		const struct locator_rest *rest = i < store->locator_rests.n ? store_at(&store->locator_rests, i) : nullptr;
+		if (rest != nullptr && ip_prefix_contains(prefix, &rest->locator))
+			return rest;
+		*cursor = (struct locator_cursor){ .outer = cursor->outer + 1 };
+	}
+	return nullptr;
+}
+
 // ---- the choice of a locator ----
+
+uint64_t locator_rules_hash_network(const struct state_index *index, const struct ip_addr *dip)
+{
+	const struct network *network = block_index_lookup(&index->blocks, dip);
+	return network != nullptr ? hash_bytes(&network->id, sizeof network->id, 0) : 0;
+}
 
 static uint64_t network_bit(const struct state_index *index, const struct ip_addr *dip)
 {
-	const struct network *network = block_index_lookup(&index->blocks, dip);
-	if (network == nullptr)
-		return 0;
-	return UINT64_C(1) << hash_bytes(&network->id, sizeof network->id, 0) % 64;
+	const uint64_t hash = locator_rules_hash_network(index, dip);
+	return hash != 0 ? UINT64_C(1) << hash % 64 : 0;
+}
+
+uint64_t locator_rules_hash_rest(const struct state_index *index, const struct locator_rest *rest)
+{
+	const uint64_t hash = locator_rules_hash_network(index, &rest->dip);
+	return rest->networks == UINT64_C(1) << hash % 64 ? hash : 0;
+}
+
+// Returns true if the rest is that of another network, which only has the same bit as the member's.
+static bool is_of_other_network(const struct store *store, const struct state_index *index,
+                                const struct locator_rest *rest, const struct ip_addr *dip)
+{
+	const uint64_t hash = store->schema >= SCHEMA_GUARANTEES ? locator_rules_hash_rest(index, rest) : 0;
+	return hash != 0 && hash != locator_rules_hash_network(index, dip);
 }
 
 struct locator_search {
@@ -111,7 +160,7 @@ static void search_prefix(const struct store *store, const struct state_index *i
 		const struct locator_rest *rest = lookup_rest(store, &addr);
 		if (rest == nullptr || ip_addr_equal(&rest->dip, dip))
 			s->unused = addr;
-		else if ((rest->networks & bit) != 0)
+		else if ((rest->networks & bit) != 0 && !is_of_other_network(store, index, rest, dip))
 			s->n_resting++;
 		else if (s->longest_free == nullptr || rest->version < s->longest_free->version)
 			s->longest_free = rest;
@@ -147,19 +196,36 @@ static int refuse_full(const char *host, const struct dip_info *dip, uint32_t n_
 	                 host, family, n_resting);
 }
 
+// Returns the locator that still rests for this DIP on the host, or an unspecified address.
+static struct ip_addr find_own_rest(const struct store *store, const struct state_index *index,
+                                    const struct ip_addr *dip, const char *host)
+{
+	struct locator_cursor cursor = {};
+	for (const struct locator_rest *rest; (rest = locator_rules_next_rest(store, host, &cursor)) != nullptr;)
+		if (ip_addr_equal(&rest->dip, dip) && is_in_usable_prefix(store, host, &rest->locator) &&
+		    !is_in_use(store, index, &rest->locator))
+			return rest->locator;
+	return (struct ip_addr){};
+}
+
 // Finds a locator for the member on a host. It stays unspecified if the host has no usable prefix of that family, and
 // the member then keeps its own route. So does a shared address on a full host, because a failover must not be refused.
+// A shared address prefers its last locator, or its failovers would use up those that are promised to others.
 static int find_locator(const struct store *store, const struct state_index *index, const struct dip_info *dip,
                         const char *name, struct ip_addr *ret_locator, struct error *err)
 {
 	const struct node_info *host = store_lookup_host(store, name);
 	struct locator_search s = {};
+	const bool is_shared = dip_info_is_shared(dip);
+	const bool is_promised = is_shared && store->schema >= SCHEMA_GUARANTEES;
+	if (is_promised)
+		s.unused = find_own_rest(store, index, &dip->dip, name);
 	const struct ip_prefix *prefix;
 	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != nullptr; i++)
 		if (is_usable(store, host, prefix, &dip->dip))
 			search_prefix(store, index, prefix, &dip->dip, &s);
-	const bool is_shared = dip_info_is_shared(dip);
-	if (is_shared && count_shared_locators(store, index, name, &dip->dip) >= s.n_candidates / SHARED_FRACTION)
+	if (is_shared && !is_promised &&
+	    count_shared_locators(store, index, name, &dip->dip) >= s.n_candidates / SHARED_FRACTION)
 		return 0;
 	if (!ip_addr_is_unspecified(&s.unused))
 		*ret_locator = s.unused;
@@ -243,6 +309,157 @@ int locator_rules_resolve(const struct store *store, const struct state_index *i
 	const int code = give_locators(store, index, old, dip, err);
 	settle(store, old, dip);
 	return code;
+}
+
+// ---- promises ----
+
+// A host and a family, as which the DIP `family` serves.
+struct supply {
+	const struct store *store;
+	const struct state_index *index;
+	const char *host;
+	const struct ip_addr *family;
+};
+
+// Returns true if the DIP runs on the host, has stopped there, or is expected there. `dip` may be NULL.
+static bool is_placed_on(const struct dip_info *dip, const char *host)
+{
+	return dip != nullptr &&
+	       (strcmp(dip->host, host) == 0 || (dip->move.is_incoming && strcmp(dip->move.other_host, host) == 0));
+}
+
+// Returns the first sharer of the address that is placed on the host, or NULL if there is none. `dip` may be NULL.
+static const struct dip_info *find_sharer_on(const struct supply *s, const struct dip_info *dip)
+{
+	for (uint32_t i = 0; dip != nullptr && i < dip->sharing.n_sharers; i++) {
+		const struct dip_info *sharer = store_lookup_address(s->store, &dip->sharing.sharers[i]);
+		if (is_placed_on(sharer, s->host))
+			return sharer;
+	}
+	return nullptr;
+}
+
+// Returns the next shared address that may fail over to the host, or NULL after the last one.
+static const struct dip_info *next_promise(const struct supply *s, struct locator_cursor *cursor)
+{
+	const uint64_t key = addr_index_key_of_name(s->host);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index->attached, key, cursor->outer)) != nullptr;) {
+		const struct dip_info *dip = sharing_next_address(s->store, s->index, addr, &cursor->inner);
+		const struct dip_info *sharer = find_sharer_on(s, dip);
+		if (dip == nullptr)
+			*cursor = (struct locator_cursor){ .outer = cursor->outer + 1 };
+		else if (sharer != nullptr && ip_addr_equal(&sharer->dip, addr) && ip_addr_is_same_family(addr, s->family) &&
+		         network_prefixes_contain(&s->store->settings, addr))
+			return dip;
+	}
+	return nullptr;
+}
+
+static bool has_locator_on(const struct dip_info *dip, const char *host)
+{
+	const struct ip_addr locator = dip_info_locator_on(dip, host);
+	return !ip_addr_is_unspecified(&locator);
+}
+
+// Returns true if a failover could take the address. `networks` has the bits of all addresses that may yet fail over.
+static bool serves_promise(const struct supply *s, const struct ip_addr *addr, uint64_t networks)
+{
+	if (is_in_use(s->store, s->index, addr))
+		return false;
+	const struct locator_rest *rest = lookup_rest(s->store, addr);
+	if (rest == nullptr || (rest->networks & networks) == 0)
+		return true;
+	const struct dip_info *last = store_lookup_address(s->store, &rest->dip);
+	return find_sharer_on(s, last) != nullptr && !has_locator_on(last, s->host);
+}
+
+// Checks that the host has a free locator for each shared address that may yet fail over to it.
+static int check_room(const struct supply *s, struct error *err)
+{
+	struct locator_cursor cursor = {};
+	uint32_t n_missing = 0;
+	uint64_t networks = 0;
+	for (const struct dip_info *dip; (dip = next_promise(s, &cursor)) != nullptr;) {
+		if (has_locator_on(dip, s->host))
+			continue;
+		n_missing++;
+		networks |= network_bit(s->index, &dip->dip);
+	}
+	const struct node_info *host = store_lookup_host(s->store, s->host);
+	const struct ip_prefix *prefix;
+	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != nullptr; i++) {
+		const uint32_t n = is_usable(s->store, host, prefix, s->family) ? count_candidates(prefix) : 0;
+		for (uint32_t k = 0; k < n && n_missing > 0; k++) {
+			const struct ip_addr addr = candidate_at(prefix, k);
+			n_missing -= serves_promise(s, &addr, networks);
+		}
+	}
+	if (n_missing == 0 || locator_rules_count_candidates(s->store, s->host, s->family) == 0)
+		return 0;
+	return error_set(err, ERR_LIMIT,
+	                 "host: \"%s\" would lack IPv%d locators for the failover of shared addresses; add a prefix with "
+	                 "`anantactl host prefix add`",
+	                 s->host, ip_addr_is_v4(s->family) ? 4 : 6);
+}
+
+// Checks the tenant's share of the locators that shared addresses may have on the host.
+static int check_share(const struct supply *s, const char *tenant, struct error *err)
+{
+	const uint32_t n_candidates = locator_rules_count_candidates(s->store, s->host, s->family);
+	SCOPED(guarantee_fini)
+	struct guarantee g = { .capacity = n_candidates / SHARED_FRACTION, .n_tenants = s->index->named_tenants.n };
+	if (n_candidates == 0 || g.n_tenants < 2)
+		return 0;
+	struct locator_cursor cursor = {};
+	uint32_t n = 0;
+	for (const struct dip_info *dip; (dip = next_promise(s, &cursor)) != nullptr; n++)
+		TRY(guarantee_add(&g, store_owner(s->store, &dip->dip), 1, err));
+	g.n_free = (int64_t)g.capacity - n;
+	if (guarantee_admits(&g, tenant))
+		return 0;
+	return error_set(err, ERR_LIMIT,
+	                 "between: the other locators of host \"%s\" are kept for VMs and other tenants than \"%s\"; an "
+	                 "operator adds some with `anantactl host prefix add`",
+	                 s->host, tenant);
+}
+
+// Checks the host of a new sharer of `dip`, unless an earlier sharer is there.
+static int check_new_sharer(const struct supply *s, const struct dip_info *old, const struct dip_info *dip,
+                            struct error *err)
+{
+	if (find_sharer_on(s, dip) == nullptr || find_sharer_on(s, old) != nullptr)
+		return 0;
+	TRY(check_share(s, store_owner(s->store, &dip->dip), err));
+	return check_room(s, err);
+}
+
+// Checks the host of a VM that comes to it, or takes one of its addresses.
+static int check_arrival(const struct supply *s, const struct dip_info *old, const struct dip_info *dip,
+                         struct error *err)
+{
+	const bool was_there = is_placed_on(old, s->host) && !old->is_stopped;
+	return is_placed_on(dip, s->host) && !dip->is_stopped && !was_there ? check_room(s, err) : 0;
+}
+
+int locator_rules_check_promises(const struct store *store, const struct state_index *index, const struct dip_info *old,
+                                 const struct dip_info *dip, struct error *err)
+{
+	if (dip == nullptr || !store->settings.has_locators || addr_index_size(&index->shared) == 0)
+		return 0;
+	const bool is_member = network_prefixes_contain(&store->settings, &dip->dip);
+	if (!dip_info_is_shared(dip) &&
+	    (is_member || (old == nullptr && is_in_usable_prefix(store, dip->host, &dip->dip)))) {
+		TRY(check_arrival(&(struct supply){ store, index, dip->host, &dip->dip }, old, dip, err));
+		return check_arrival(&(struct supply){ store, index, dip->move.other_host, &dip->dip }, old, dip, err);
+	}
+	for (uint32_t i = 0; is_member && i < dip->sharing.n_sharers; i++) {
+		const struct dip_info *sharer = store_lookup_address(store, &dip->sharing.sharers[i]);
+		if (sharer == nullptr)
+			continue;
+		TRY(check_new_sharer(&(struct supply){ store, index, sharer->host, &dip->dip }, old, dip, err));
+		TRY(check_new_sharer(&(struct supply){ store, index, sharer->move.other_host, &dip->dip }, old, dip, err));
+	}
+	return 0;
 }
 
 // ---- the change-over ----

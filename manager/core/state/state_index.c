@@ -334,8 +334,26 @@ static int link_dip(struct state_index *x, const struct dip_info *dip, int sign)
 	return 0;
 }
 
+static int link_tenant(struct state_index *x, const char *name, int sign)
+{
+	if (name[0] == '\0' || strcmp(name, GRANT_ALL_TENANTS) == 0)
+		return 0;
+	struct {
+		char name[NAME_BYTES];
+		uint32_t n_objects;
+	} *tenant = name_table_insert(&x->named_tenants, name, sizeof *tenant);
+	if (tenant == nullptr)
+		return ERR_NO_MEMORY;
+	tenant->n_objects += (uint32_t)sign;
+	if (tenant->n_objects == 0)
+		name_table_remove(&x->named_tenants, tenant);
+	return 0;
+}
+
 static int link_grant(struct state_index *x, const struct grant *g, int sign)
 {
+	for (uint32_t i = 0; g->who.role == IDENTITY_TENANT && i < g->n_tenants; i++)
+		TRY(link_tenant(x, g->tenants[i].name, sign));
 	for (uint32_t i = 0; g->who.role == IDENTITY_TENANT && i < g->n_dips; i++) {
 		const struct ip_addr first = object_index_first_of(&g->dips[i]);
 		if (object_index_link(&x->tenant_grants, &first, g, sign) != 0)
@@ -373,6 +391,12 @@ static int link_object(struct state_index *x, const struct store *store, const s
 		return 0;
 	TRY(pool_index_link(&x->pools, key->kind, object, sign));
 	TRY(block_index_link(&x->blocks, key->kind, object, sign));
+	if (key->kind == OBJECT_NETWORK)
+		return link_tenant(x, ((const struct network *)object)->tenant, sign);
+	if (key->kind == OBJECT_DIP_POLICY)
+		return link_tenant(x, ((const struct dip_policy *)object)->tenant, sign);
+	if (key->kind == OBJECT_VIP)
+		TRY(link_tenant(x, ((const struct vip_config *)object)->tenant, sign));
 	if (key->kind == OBJECT_VIP || key->kind == OBJECT_HISTORY)
 		return link_expiry(x, store, &key->addr, sign);
 	if (key->kind == OBJECT_DIP)
@@ -417,5 +441,6 @@ void state_index_fini(struct state_index *x)
 	object_index_fini(&x->tenant_grants);
 	object_index_fini(&x->tenant_bindings);
 	name_table_fini(&x->tenants);
+	name_table_fini(&x->named_tenants);
 	*x = (struct state_index){};
 }

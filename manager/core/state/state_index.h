@@ -53,6 +53,7 @@ struct state_index {
 	struct object_index tenant_grants; // struct grant, by each prefix of its DIPs
 	struct object_index tenant_bindings; // struct store_mark, by DIP: the bindings that a tenant's certificate made
 	struct name_table tenants; // struct tenant_usage, of those that have a VIP or a group
+	struct name_table named_tenants; // those that a VIP, a network, a DIP or a grant names: the tenants of the site
 	struct tenant_usage total; // of all tenants
 	uint32_t n_disowned; // bindings
 	uint32_t n_closed_ports;

@@ -33,15 +33,17 @@ static struct held_versions find_held_versions(const struct server *s, enum node
 
 // Appends the versions that absent nodes may hold, and returns the new count. held[0] stands for all connected nodes.
 static uint32_t list_held_versions(const struct server *s, enum node_role role, const struct paged_array *nodes,
-                                   struct held_versions *held, uint32_t n)
+                                   struct held_versions *held, const char **hosts, uint32_t n)
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
 		const struct node_info *info = store_at(nodes, i);
 		const struct held_versions of_node = find_held_versions(s, role, info->name);
 		if (of_node.latest == UINT64_MAX && of_node.acknowledged < held[0].acknowledged)
 			held[0] = of_node;
-		else if (of_node.latest != UINT64_MAX && !info->awaits_agent) // such a host has never had any state
-			held[n++] = of_node;
+		if (of_node.latest == UINT64_MAX || info->awaits_agent) // such a host has never had any state
+			continue;
+		hosts[n] = role == ROLE_AGENT ? info->name : nullptr;
+		held[n++] = of_node;
 	}
 	return n;
 }
@@ -104,12 +106,15 @@ static int list_due_changes(struct server *s, struct held_versions *held, struct
 {
 	const struct cluster_state *state = &s->machine.state;
 	const struct store *store = &state->store;
-	struct locator_acks acks = { .of_host = find_host_version, .user = s, .nodes = held };
+	SCOPED_MEMORY const char **hosts = memory_array(1 + store->muxes.n + store->hosts.n, sizeof *hosts);
+	if (hosts == nullptr)
+		return ERR_NO_MEMORY;
+	struct locator_acks acks = { .of_host = find_host_version, .user = s, .nodes = held, .hosts = hosts };
 	held[0] = (struct held_versions){ store->version, UINT64_MAX };
-	acks.n_nodes = list_held_versions(s, ROLE_MUX, &store->muxes, held, 1);
+	acks.n_nodes = list_held_versions(s, ROLE_MUX, &store->muxes, held, hosts, 1);
 	if (acks.n_nodes <= store->muxes.n) // not all are away
 		acks.of_muxes = held[0].acknowledged;
-	acks.n_nodes = list_held_versions(s, ROLE_AGENT, &store->hosts, held, acks.n_nodes);
+	acks.n_nodes = list_held_versions(s, ROLE_AGENT, &store->hosts, held, hosts, acks.n_nodes);
 	if (count_resting(s) > 0 && network_rules_list_rested(store, held, acks.n_nodes, changes) != 0)
 		return ERR_NO_MEMORY;
 	if (!locator_plan_is_needed(store, &state->index))

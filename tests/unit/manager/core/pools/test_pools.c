@@ -290,8 +290,62 @@ START_TEST(advertisements_follow_a_replaced_server)
 	cluster_state_fini(&state);
 }
 
-SUITE_MAIN("pools", advertisements_follow_a_replaced_server, ranges_are_read_or_refused_with_their_cause,
-           a_selector_needs_all_of_its_terms, a_tenant_gets_no_resting_or_foreign_address_by_naming_it,
+// Creates VIPs of a tenant until one is refused, and returns their number.
+static uint32_t take_all(const char *tenant)
+{
+	static uint32_t number;
+	char author[IDENTITY_TEXT_BYTES];
+	ck_assert(text_format(author, sizeof author, "tenant/%s", tenant));
+	uint32_t n = 0;
+	while (submit(author, named(tenant, number++, ANY4)) == 0)
+		n++;
+	return n;
+}
+
+static void begin_with_32_addresses(const char *schema, bool has_blog)
+{
+	begin_with_shop("192.0.2.1-192.0.2.32", GRANT_ALL_TENANTS);
+	must_apply(&state, schema);
+	if (has_blog)
+		ACCEPTED(OPERATOR, grant_of("tenant/blog", "blog", nullptr, nullptr, GRANT_ALL_VERBS));
+}
+
+START_TEST(a_pool_keeps_the_share_of_each_tenant_until_it_is_used)
+{
+	begin_with_32_addresses("schema 17", true);
+	ACCEPTED(SHOP, named("shop", 1000, ANY4));
+	ck_assert_uint_eq(take_all("shop"), 27);
+	ck_assert(strstr(err.text, "tenant set --max-vips") != nullptr);
+	ACCEPTED(SHOP, deletion(addr_of("192.0.2.1")));
+	ck_assert_uint_eq(take_all("shop"), 0);
+	ACCEPTED(SHOP, named("shop", 1000, ANY4));
+	ck_assert_uint_eq(take_all("blog"), 4);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_share_binds_no_single_tenant_no_old_log_and_no_operator)
+{
+	for (int i = 0; i < 2; i++) {
+		begin_with_32_addresses(i == 0 ? "schema 17" : "schema 16", i == 1);
+		ck_assert_uint_eq(take_all("shop"), 32);
+		cluster_state_fini(&state);
+	}
+	begin_with_32_addresses("schema 17", true);
+	ck_assert_uint_eq(take_all("shop"), 28);
+	ACCEPTED(OPERATOR, named("shop", 1000, ANY4));
+	ACCEPTED(SHOP, named("shop", 1000, ANY4));
+	const struct quota quota = { .tenant = "shop", .most[QUOTA_VIPS] = 31 };
+	ACCEPTED(OPERATOR, ((struct change){ .key = object_key_of(OBJECT_QUOTA, &quota), .quota = quota }));
+	ck_assert_uint_eq(take_all("shop"), 2);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("pools", a_pool_keeps_the_share_of_each_tenant_until_it_is_used,
+           a_share_binds_no_single_tenant_no_old_log_and_no_operator, advertisements_follow_a_replaced_server,
+           ranges_are_read_or_refused_with_their_cause, a_selector_needs_all_of_its_terms,
+           a_tenant_gets_no_resting_or_foreign_address_by_naming_it,
            a_kubernetes_cluster_reuses_its_own_resting_addresses_last,
            a_pool_skips_the_addresses_that_a_command_reserves, a_tenant_cannot_drain_a_pool_by_creating_and_deleting,
            the_prefix_of_a_vip_is_skipped_at_once, pools_are_bounded_and_disjoint,

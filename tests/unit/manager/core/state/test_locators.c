@@ -4,11 +4,13 @@
 #include "manager/core/state/locator_rules.h"
 #include "tests/unit/manager/authors.h"
 #include "tests/unit/manager/core/networks/network_changes.h"
+#include "tests/unit/manager/core/trust/grants.h"
 
 #define OPERATOR "operator/alice"
 
 static struct locator_plan plan;
 static struct held_versions away; // one host that is away; all other nodes are up to date
+static const char *away_host; // NULL: it is a mux
 static uint64_t host_version;
 static uint64_t mux_version;
 
@@ -30,6 +32,7 @@ static void begin(const char *prefixes, bool is_on)
 {
 	plan = (struct locator_plan){ 0 };
 	away = (struct held_versions){ UINT64_MAX, UINT64_MAX };
+	away_host = nullptr;
 	host_version = mux_version = UINT64_MAX;
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	ALLOWED(say("", "schema 16 ; cluster 7"));
@@ -75,7 +78,7 @@ static uint64_t find_host_version(const char *host, const void *user)
 static void pass_seconds(int n)
 {
 	for (int i = 0; i < n; i++) {
-		const struct locator_acks acks = { find_host_version, NULL, mux_version, &away, 1 };
+		const struct locator_acks acks = { find_host_version, NULL, mux_version, &away, 1, &away_host };
 		struct state_command command = { 0 };
 		ck_assert_int_eq(locator_plan_next(&plan, &state.store, &state.index, &acks, &command.changes), 0);
 		ALLOWED(apply("", &command));
@@ -250,7 +253,140 @@ START_TEST(a_prefix_gives_at_most_4096_locators)
 }
 END_TEST
 
-SUITE_MAIN("locators", locators_and_plain_dips_share_a_prefix_from_opposite_ends,
+static void begin_with_guarantees(const char *prefixes)
+{
+	begin(prefixes, true);
+	ALLOWED(say("", "schema 17"));
+}
+
+// Shares the address that lies `offset` above that of the first VM.
+static int share(uint32_t offset, const char *first, const char *second)
+{
+	struct change c = {
+		.dip.sharing = { .step = SHARING_SET, .n_sharers = 2, .sharers = { find_vm(first)->dip, find_vm(second)->dip } }
+	};
+	c.dip.dip = ip_addr_from_v4(be32_from(be32_to(ip_addr_to_v4(&find_vm(first)->dip)) + offset));
+	c.key = object_key_of(OBJECT_DIP, &c.dip);
+	return put(OPERATOR, c);
+}
+
+// Lets the VM claim all addresses that it shares, each of which must get a locator.
+static void fail_over(const char *vm)
+{
+	const struct dip_info sharer = *find_vm(vm);
+	for (uint32_t i = 0; i < state.store.dips.n; i++) {
+		struct change c = { .dip = { .dip = store_dip(&state.store, i)->dip,
+			                         .sharing = { .step = SHARING_ANNOUNCED, .holder = sharer.dip } } };
+		c.key = object_key_of(OBJECT_DIP, &c.dip);
+		memcpy(c.dip.host, sharer.host, sizeof c.dip.host);
+		if (!dip_sharing_has(&store_dip(&state.store, i)->sharing, &sharer.dip))
+			continue;
+		ALLOWED(put("", c));
+		ck_assert_str_eq(store_dip(&state.store, i)->host, sharer.host);
+		ck_assert(!dip_info_needs_route(store_dip(&state.store, i)));
+	}
+}
+
+static uint32_t share_all(const char *first, const char *second)
+{
+	uint32_t n = 0;
+	while (share(100 + n, first, second) == 0)
+		n++;
+	return n;
+}
+
+static uint32_t start_all(const char *tenant)
+{
+	static uint32_t number;
+	char vm[NAME_BYTES];
+	uint32_t n = 0;
+	while (text_format(vm, sizeof vm, "vm%u", number++) && take(MOVE_START, tenant, vm, "host1") == 0)
+		n++;
+	return n;
+}
+
+START_TEST(a_shared_address_is_refused_when_it_is_created_and_never_at_its_failover)
+{
+	begin_with_guarantees("10.1.1.0/26");
+	ALLOWED(take(MOVE_START, "bank", "b2", "host2"));
+	ALLOWED(take(MOVE_START, "shop", "s2", "host2"));
+	(void)start("bank", "b1");
+	(void)start("shop", "s1");
+	ck_assert_uint_eq(share_all("b2", "b1"), 14);
+	ck_assert(strstr(err.text, "host prefix add") != nullptr);
+	ck_assert_uint_eq(share_all("s2", "s1"), 1);
+	ck_assert_uint_eq(start_all("bank"), 62 - 2 - 15);
+	ck_assert(strstr(err.text, "for the failover of shared addresses") != nullptr);
+	REFUSED(put(OPERATOR, test_put_dip("10.1.1.1", "host1", "plain")), ERR_LIMIT, "for the failover");
+	for (int i = 0; i < 3; i++) { // no rest ends meanwhile
+		fail_over("b1");
+		fail_over("s1");
+		fail_over("b2");
+		fail_over("s2");
+		ck_assert_uint_eq(start_all("shop"), 0);
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_single_tenant_shares_addresses_until_the_prefix_is_full)
+{
+	begin_with_guarantees("10.1.1.0/28");
+	ALLOWED(put(OPERATOR, delete_network("bank", "prod")));
+	ALLOWED(take(MOVE_START, "shop", "s2", "host2"));
+	(void)start("shop", "s1");
+	ck_assert_uint_eq(share_all("s2", "s1"), 13);
+	fail_over("s1");
+	put_host("host3", "10.9.0.23", "10.1.3.0/29");
+	REFUSED(take(MOVE_PREPARE, "shop", "s2", "host3"), ERR_LIMIT, "for the failover");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_host_that_is_away_holds_up_only_the_networks_that_it_had)
+{
+	begin_with_guarantees("10.1.1.0/30");
+	ALLOWED(take(MOVE_START, "bank", "vault", "host2"));
+	(void)start("bank", "teller");
+	(void)start("shop", "web");
+	away = (struct held_versions){ 0, state.store.version };
+	away_host = "host2";
+	struct change gone = { .key = object_key_of(OBJECT_DIP, find_vm("vault")), .is_delete = true };
+	ALLOWED(put(OPERATOR, gone)); // it may still run there
+	ALLOWED(take(MOVE_STOP, "bank", "teller", "host1"));
+	ALLOWED(take(MOVE_STOP, "shop", "web", "host1"));
+	pass_seconds(3);
+	ck_assert_str_eq(start("shop", "a"), "10.1.1.1");
+	ck_assert_str_eq(start("shop", "b"), "10.1.1.2");
+	ALLOWED(take(MOVE_STOP, "shop", "b", "host1"));
+	pass_seconds(6);
+	REFUSED(take(MOVE_START, "bank", "clerk", "host1"), ERR_LIMIT, "and 1 wait");
+	ck_assert_str_eq(start("shop", "c"), "10.1.1.2");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(networks_prefixes_keeps_a_share_for_each_tenant)
+{
+	begin_with_guarantees("10.1.1.0/24");
+	ALLOWED(put(OPERATOR, delete_network("bank", "prod")));
+	struct change c = put_prefixes("198.18.0.0/15 fd00:a::/62");
+	ALLOWED(put(OPERATOR, c));
+	ALLOWED(put(OPERATOR, grant_of("tenant/blog", "blog", nullptr, nullptr, GRANT_NETWORKS)));
+	ALLOWED(put("tenant/blog", put_network("blog", "a", "fd01::/64 fd02::/64 fd03::/64")));
+	REFUSED(put("tenant/blog", put_network("blog", "b", "fd01::/64")), ERR_LIMIT, "tenant set --max-networks");
+	ALLOWED(put("tenant/blog", put_network("blog", "b", "10.0.0.0/24")));
+	const struct quota quota = { .tenant = "blog", .max_networks = 3 };
+	ALLOWED(put(OPERATOR, (struct change){ .key = object_key_of(OBJECT_QUOTA, &quota), .quota = quota }));
+	ALLOWED(put("tenant/blog", put_network("blog", "c", "fd01::/64")));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("locators", a_shared_address_is_refused_when_it_is_created_and_never_at_its_failover,
+           a_single_tenant_shares_addresses_until_the_prefix_is_full,
+           a_host_that_is_away_holds_up_only_the_networks_that_it_had, networks_prefixes_keeps_a_share_for_each_tenant,
+           locators_and_plain_dips_share_a_prefix_from_opposite_ends,
            a_member_keeps_its_route_on_a_host_without_a_prefix_of_its_family,
            a_freed_locator_waits_for_a_host_that_is_away_but_only_within_its_network,
            a_full_host_takes_members_again_once_it_has_another_prefix,
