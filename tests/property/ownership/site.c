@@ -138,7 +138,10 @@ static void follow_locator_plan(struct site *s)
 	struct change_list changes = { 0 };
 	struct held_versions held[1 + N_HOSTS];
 	list_held_versions(s, held);
-	const struct locator_acks acks = { find_host_version, s, held[0].acknowledged, held, 1 + N_HOSTS };
+	const char *hosts[1 + N_HOSTS] = {};
+	for (int i = 0; i < N_HOSTS; i++)
+		hosts[1 + i] = s->hosts[i].name;
+	const struct locator_acks acks = { find_host_version, s, held[0].acknowledged, held, 1 + N_HOSTS, hosts };
 	CHECK(locator_plan_next(&s->locator_plan, &s->state.store, &s->state.index, &acks, &changes) == 0);
 	for (uint32_t i = 0; i < changes.n; i++)
 		apply_as_leader(s, changes.items[i]);
