@@ -8,6 +8,7 @@
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/recovery.h"
+#include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
@@ -98,6 +99,7 @@ void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_
 		elapsed_us = FLOW_SWEEP_US;
 	uint64_t budget = (uint64_t)a->flows.high_water * elapsed_us / FLOW_SWEEP_US + 1;
 	flow_table_set_now(&a->flows, now);
+	agent_flows_follow_reserve(a);
 	agent_flows_go_on_ending(a, FLOWS_END_BUDGET);
 	failover_poll(a, elapsed_us);
 	recovery_poll(a);

@@ -107,6 +107,13 @@ void fixture_keep_ports(struct agent_fixture *f);
 // Applies a change to the store and gives the agent the configuration that follows.
 void fixture_change(struct agent_fixture *f, struct change c);
 
+// Gives both VMs one tenant, so that the host has no reserves.
+static inline void fixture_set_one_tenant(struct agent_fixture *f)
+{
+	fixture_change(f, test_put_policy("10.1.1.11", "shop", ""));
+	fixture_change(f, test_put_policy("10.1.1.12", "shop", ""));
+}
+
 #define FIXTURE_PROBE_ADDRESS "169.254.1.1"
 #define FIXTURE_PROBE_ADDRESS6 "fd00::1"
 

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/conntrack/room.h"
 
+#include "common/base/reserve.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering.h"
@@ -98,11 +99,26 @@ static bool datagram_gives_way(struct agent *a, uint32_t at, uint16_t own)
 
 // ---- The order ----
 
+// Returns the number of flows at which the table is full for a DIP that has its part of the reserve. A larger
+// max_dip_flows is the operator's wish, and shrinks the reserve.
+static uint32_t count_unreserved(const struct agent *a)
+{
+	const uint32_t start = reserve_start(a->flows.capacity);
+	if (a->config == nullptr || !a->config->has_reserves || a->settings.max_dip_flows >= a->flows.capacity)
+		return a->flows.capacity;
+	return a->settings.max_dip_flows > start ? a->settings.max_dip_flows : start;
+}
+
+void agent_flows_follow_reserve(struct agent *a)
+{
+	a->room.n_early = agent_flows_early(count_unreserved(a));
+}
+
 static bool is_full_for(const struct agent *a, uint32_t at)
 {
 	if (flow_table_is_full(&a->flows))
 		return true;
-	return a->flows.n_flows >= agent_flows_unreserved(a) && at != DIP_FLOWS_NO_PLACE &&
+	return a->flows.n_flows >= count_unreserved(a) && at != DIP_FLOWS_NO_PLACE &&
 	       !agent_config_reserve_admits(a->config, dip_flows_dip_at(&a->dip_flows, at), a->flows.capacity,
 	                                    a->dip_flows.n_flows[at] + 1);
 }
@@ -149,6 +165,7 @@ static enum drop_reason find_room(struct agent *a, uint32_t at, uint16_t own)
 
 COLD_PATH enum drop_reason agent_flows_give_way(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint)
 {
+	agent_flows_follow_reserve(a);
 	const uint32_t at = dip_flows_place(&a->dip_flows, t->dip);
 	const bool needs_meter = a->dip_flows.n_flows[at] >= a->settings.max_dip_flows || is_full_for(a, at);
 	const enum drop_reason reason =

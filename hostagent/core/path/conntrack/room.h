@@ -17,7 +17,6 @@
 // it finds what it looks for, each new flow removes some outdated notes as soon as little room is left.
 #pragma once
 
-#include "common/base/reserve.h"
 #include "hostagent/core/path/state/state.h"
 
 #define FLOWS_FULL_BUDGET 64 // entries that are looked at for one that has expired, when the table is full
@@ -33,15 +32,8 @@ static inline uint32_t agent_flows_early(uint32_t limit)
 	return limit - limit / 32;
 }
 
-// Returns the number of flows at which the table is full for a DIP that has its part of the reserve. A larger
-// max_dip_flows is the operator's wish, and shrinks the reserve.
-static inline uint32_t agent_flows_unreserved(const struct agent *a)
-{
-	const uint32_t start = reserve_start(a->flows.capacity);
-	if (a->config == nullptr || !a->config->has_reserves || a->settings.max_dip_flows >= a->flows.capacity)
-		return a->flows.capacity;
-	return a->settings.max_dip_flows > start ? a->settings.max_dip_flows : start;
-}
+// Sets room.n_early, which depends on the configuration. Call it regularly.
+void agent_flows_follow_reserve(struct agent *a);
 
 // Makes room for one more flow when a quota or the table is nearly used up. It is the slow part of
 // agent_flows_make_room, and has the same result.
@@ -52,9 +44,7 @@ static inline bool agent_flows_have_room(struct agent *a, struct addr_ref dip)
 {
 	const uint32_t at = dip_flows_place(&a->dip_flows, dip);
 	const bool has_room = a->dip_flows.n_evictable[at] < agent_flows_early(a->settings.max_dip_evictable) &&
-	                      a->dip_flows.n_flows[at] < a->settings.max_dip_flows &&
-	                      (__builtin_expect(a->flows.n_flows < a->flows.capacity / 2, 1) ||
-	                       a->flows.n_flows < agent_flows_early(agent_flows_unreserved(a)));
+	                      a->dip_flows.n_flows[at] < a->settings.max_dip_flows && a->flows.n_flows < a->room.n_early;
 	return __builtin_expect(has_room, 1);
 }
 

@@ -165,6 +165,7 @@ enum { LOSS_SLOTS = 256 };
 // ---- conntrack/room.h ----
 
 struct flow_room {
+	uint32_t n_early; // from so many flows on, a new one takes the slow way to its room
 	uint32_t cursor; // where the search for datagram flows goes on
 	uint32_t short_until_s; // a flow was refused lately
 	uint16_t last_meter; // of the last datagram flow that gave way

@@ -473,6 +473,7 @@ START_TEST(a_search_that_found_nothing_goes_on_where_it_stopped)
 {
 	struct agent_fixture f;
 	fixture_init(&f, 600);
+	fixture_set_one_tenant(&f);
 	struct snat_policy policy = small;
 	policy.prealloc_ports = policy.max_ports_per_dip = 512;
 	fixture_add_snat(&f, &policy);
@@ -604,6 +605,7 @@ START_TEST(a_lease_that_finds_no_room_is_given_back)
 {
 	struct agent_fixture f;
 	fixture_init(&f, 64);
+	fixture_set_one_tenant(&f);
 	fixture_add_snat(&f, NULL);
 	for (uint16_t i = 0; i < 4; i++)
 		fixture_lease(&f, VIP, VM2, (uint16_t)(1024 + 128 * i), 128, 1 + i);

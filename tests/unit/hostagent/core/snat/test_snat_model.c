@@ -557,6 +557,7 @@ static void run(uint64_t seed)
 	}
 	m.seed = seed * 2654435761u + 1;
 	fixture_init(&m.f, N_FLOWS);
+	fixture_set_one_tenant(&m.f);
 	fixture_add_snat(&m.f, &policy);
 	for (uint32_t i = 0; i < 20000; i++) {
 		step(&m);
