@@ -143,9 +143,9 @@ static void add_nodes(struct holders *h, const struct store *store, const struct
 	}
 }
 
-static bool may_know(const struct held_versions *nodes, uint32_t n, const struct locator_rest *rest)
+static bool may_know(const struct held_versions *held, uint32_t n, const struct locator_rest *rest)
 {
-	return held_versions_may_be_between(nodes, n, rest->granted_version, rest->version);
+	return held_versions_may_be_between(held, n, rest->granted_version, rest->version);
 }
 
 // Returns the bits of the networks for which the locator must go on resting.
