@@ -8,6 +8,7 @@
 //   the table is full                             expired flows go. Then the oldest evictable flow of a DIP goes, if
 //                                                 those fill a 64th of the table. Then one of the DIP with the most
 //                                                 flows goes, as above. Otherwise the new one is refused
+//   only the reserve is left (reserve.h)          the table counts as full for a DIP that has its part of the reserve
 //
 // An endpoint is *large* if it has a 16th of its DIP's flows, or its even share of them. Its datagram flows can go at
 // any age, since the client's next datagram begins the flow again. So a DNS server works at any rate.
@@ -31,6 +32,9 @@ static inline uint32_t agent_flows_early(uint32_t limit)
 	return limit - limit / 32;
 }
 
+// Sets room.n_early, which depends on the configuration. Call it regularly.
+void agent_flows_follow_reserve(struct agent *a);
+
 // Makes room for one more flow when a quota or the table is nearly used up. It is the slow part of
 // agent_flows_make_room, and has the same result.
 enum drop_reason agent_flows_give_way(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint);
@@ -40,8 +44,7 @@ static inline bool agent_flows_have_room(struct agent *a, struct addr_ref dip)
 {
 	const uint32_t at = dip_flows_place(&a->dip_flows, dip);
 	const bool has_room = a->dip_flows.n_evictable[at] < agent_flows_early(a->settings.max_dip_evictable) &&
-	                      a->dip_flows.n_flows[at] < a->settings.max_dip_flows &&
-	                      a->flows.n_flows < agent_flows_early(a->flows.capacity);
+	                      a->dip_flows.n_flows[at] < a->settings.max_dip_flows && a->flows.n_flows < a->room.n_early;
 	return __builtin_expect(has_room, 1);
 }
 
