@@ -128,6 +128,12 @@ class Values(unittest.TestCase):
         self.assertEqual((warnings(f"{pools},defaultPool=internal"), warnings(f"{pools},{POOL}")), ("", ""))
         self.assertEqual(render(f"{POOL},bgp.neighbors=x", "--is-upgrade").returncode, 0)
 
+    def test_an_as_number_may_have_quotes(self):
+        done = render(f"{POOL},bgp.peers[0].address=10.0.0.1", "--set-string", "bgp.as=65001,bgp.peers[0].as=65000")
+        self.assertEqual((done.stderr, "WARNING" in done.stdout), ("", False))
+        for number in (65001, 65000):
+            self.assertIn(f'\\"as\\":{number}', done.stdout)
+
     def test_a_dotted_as_number_and_a_communitys_name_reach_the_programs(self):
         done = render(f"{POOL},bgp.as=64086.10,bgp.peers[0].address=10.0.0.1,bgp.peers[0].as=1.2,announce[0].by=bgp,announce[0].communities[0]=no-export")
         self.assertEqual((done.stderr, "WARNING" in done.stdout), ("", False))
