@@ -49,6 +49,24 @@ static int check_grantable(const struct server *s, uint32_t roles, struct error 
 	                 (unsigned long long)s->config.id);
 }
 
+// Returns true if `init` has set the site up for BGP, and its muxes do not share the managers' servers.
+static bool is_cloud(const struct store *store)
+{
+	for (uint32_t i = 0; i < store->muxes.n; i++)
+		if (store_mux(store, i)->is_shared)
+			return false;
+	return store->settings.has_locators;
+}
+
+// A token that names no roles admits a manager only where whole servers join a site that still lacks managers.
+static uint32_t choose_default_roles(const struct server *s, const struct token *t)
+{
+	const struct store *store = &s->machine.state.store;
+	const bool lacks_managers = store->managers.n < JOIN_MANAGERS_WANTED && !is_cloud(store);
+	const bool admits_manager = t->replaces[0] != '\0' || (lacks_managers && t->n_prefixes == 0);
+	return admits_manager ? grantable_roles(s) : JOIN_USUAL_ROLES & ~(1u << JOIN_MANAGER);
+}
+
 // A join token expires no later than the access token that creates it.
 static void bind_to_caller(const struct peer *p, struct token *t)
 {
@@ -69,7 +87,7 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 		TRY(check_issuer(p->server, err));
 		TRY(check_grantable(p->server, c->token->roles, err));
 		if (c->token->roles == 0)
-			c->token->roles = grantable_roles(p->server);
+			c->token->roles = choose_default_roles(p->server, c->token);
 		if (!credentials_find_root(p->server->credentials, root))
 			return error_set(err, ERR_CONFLICT, "the leader's certificate is not valid by its own ca.crt");
 		text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);

@@ -115,7 +115,7 @@ const struct command token_commands[] = {
 	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT,
 	                 "the tenant that owns what joins. The role is agent, or tenant for the certificate tenant/NAME"),
 	          OPTION("--roles", "ROLE,...", VALUE_TEXT,
-	                 "the roles that the token allows, with commas (default: mux,agent, and manager with issuer.share)",
+	                 "the roles that the token allows (default: mux,agent, and manager while a small site lacks one)",
 	                 .is_list = true, .words = WORDS_OF_ROLES),
 	          OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
 	                 "the addresses of all VMs, from which each host may take its `join --prefixes`", .is_list = true),

@@ -106,7 +106,10 @@ static void list_next(const struct site_run *run, json_t *next)
 		return;
 	}
 	if (s->is_founder && run->request->announces_by_bgp && !join_roles_have(s->roles, JOIN_MUX)) {
-		json_array_append_new(next, json_string("anantactl token create --uses MACHINES --prefixes ADDRESSES-OF-VMS"));
+		json_array_append_new(next, json_string("anantactl token create --roles manager --uses 2"));
+		json_array_append_new(next, json_string("anantactl token create --roles mux --uses MUXES"));
+		json_array_append_new(
+			next, json_string("anantactl token create --roles agent --uses HOSTS --prefixes ADDRESSES-OF-VMS"));
 		return;
 	}
 	if (join_roles_have(s->roles, JOIN_AGENT))
