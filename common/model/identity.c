@@ -45,9 +45,11 @@ int identity_parse(const char *text, struct identity *ret_identity, struct error
 
 bool identity_parse_uri(const char *bytes, size_t n, struct identity *ret_identity)
 {
-	size_t n_scheme = strlen(IDENTITY_SCHEME);
+	const char *scheme =
+		n > strlen(IDENTITY_SCHEME) && bytes[strlen(IDENTITY_SCHEME)] == '/' ? IDENTITY_SCHEME "//" : IDENTITY_SCHEME;
+	size_t n_scheme = strlen(scheme);
 	char text[IDENTITY_TEXT_BYTES] = "";
-	if (n <= n_scheme || n - n_scheme >= sizeof text || memcmp(bytes, IDENTITY_SCHEME, n_scheme) != 0)
+	if (n <= n_scheme || n - n_scheme >= sizeof text || memcmp(bytes, scheme, n_scheme) != 0)
 		return false;
 	memcpy(text, bytes + n_scheme, n - n_scheme);
 	return strlen(text) == n - n_scheme && identity_parse(text, ret_identity, NULL) == 0;

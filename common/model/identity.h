@@ -2,7 +2,7 @@
 //
 // A certificate carries it as a URI among its subject alternative names (RFC 5280 section 4.2.1.6): "ananta:mux/mux1". People write
 // it without the scheme. The name of a manager is its number ("1"), of a mux or an agent the name of the node, of the others a
-// person's or a program's.
+// person's or a program's. "ananta://gateway/gw1" is the same as "ananta:gateway/gw1".
 #pragma once
 
 #include <stdbool.h>

@@ -1,1 +1,1 @@
-ananta_library(tls SOURCES algorithms.c base64.c ca_renewal.c certificate.c credentials.c credentials_check.c credentials_files.c hello.c issuer.c issuer_list.c person.c pki.c server_names.c session.c tcp_md5.c token_text.c trusted_time.c DEPENDS model PkgConfig::OPENSSL)
+ananta_library(tls SOURCES algorithms.c base64.c ca_renewal.c certificate.c credentials.c credentials_check.c credentials_files.c hello.c issuer.c issuer_list.c name_constraints.c person.c pki.c server_names.c session.c tcp_md5.c token_text.c trusted_time.c DEPENDS model PkgConfig::OPENSSL)

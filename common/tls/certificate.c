@@ -86,7 +86,10 @@ static uint64_t read_time(const ASN1_TIME *time)
 static void read_name(const X509_NAME *name, char *buf)
 {
 	unsigned char *utf8 = NULL;
-	const X509_NAME_ENTRY *entry = X509_NAME_get_entry(name, X509_NAME_get_index_by_NID(name, NID_commonName, -1));
+	int index = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
+	if (index < 0) // as below a CA with name constraints
+		index = X509_NAME_get_index_by_NID(name, NID_organizationalUnitName, -1);
+	const X509_NAME_ENTRY *entry = X509_NAME_get_entry(name, index);
 	const int n = entry != NULL ? ASN1_STRING_to_UTF8(&utf8, X509_NAME_ENTRY_get_data(entry)) : 0;
 	for (int i = 0; i < n; i++)
 		if (utf8[i] == '\0')

@@ -7,9 +7,10 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/tls/credentials.h"
-#include "common/tls/server_names.h"
+#include "common/tls/name_constraints.h"
 
 #define SERIAL_BYTES 16 // at least 64 random bits, at most 20 bytes (RFC 5280 section 4.1.2.2)
 
@@ -17,6 +18,7 @@
 struct signer {
 	X509 *certificate;
 	EVP_PKEY *key;
+	char constraints[NAME_CONSTRAINTS_BYTES];
 };
 
 void pki_pair_fini(struct pki_pair *pair)
@@ -99,14 +101,15 @@ static bool set_dates(X509 *x, const struct pki_validity *validity)
 }
 
 // All but the extensions and the signature.
-static X509 *create_certificate(const char *name, const struct pki_validity *validity, EVP_PKEY *key, X509 *issuer)
+static X509 *create_certificate(const char *field, const char *name, const struct pki_validity *validity, EVP_PKEY *key,
+                                X509 *issuer)
 {
 	X509 *x = X509_new();
 	if (x == NULL)
 		return NULL;
 	X509_NAME *subject = X509_get_subject_name(x);
 	bool ok = X509_set_version(x, X509_VERSION_3) == 1 && set_serial(x) &&
-	          X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const unsigned char *)name, -1, -1, 0) == 1 &&
+	          X509_NAME_add_entry_by_txt(subject, field, MBSTRING_UTF8, (const unsigned char *)name, -1, -1, 0) == 1 &&
 	          X509_set_issuer_name(x, X509_get_subject_name(issuer != NULL ? issuer : x)) == 1 &&
 	          set_dates(x, validity) && X509_set_pubkey(x, key) == 1;
 	if (ok)
@@ -115,34 +118,42 @@ static X509 *create_certificate(const char *name, const struct pki_validity *val
 	return NULL;
 }
 
-// Takes the key, which may be NULL.
-static int certify_authority(EVP_PKEY *key, const char *name, const struct pki_validity *validity,
-                             struct pki_pair *ret_authority, struct error *err)
+// The key usages keep a CA that a browser has imported from vouching for mail and programs.
+static bool add_constraints(X509 *x, X509 *issuer, const char *constraints)
 {
-	X509 *x = key != NULL ? create_certificate(name, validity, key, NULL) : NULL;
+	return constraints[0] == '\0' || (name_constraints_write(constraints, x) &&
+	                                  add_extension(x, issuer, NID_ext_key_usage, "serverAuth,clientAuth"));
+}
+
+// Takes the key, which may be NULL.
+static int certify_authority(EVP_PKEY *key, const char *name, const char *constraints,
+                             const struct pki_validity *validity, struct pki_pair *ret_authority, struct error *err)
+{
+	X509 *x = key != NULL ? create_certificate("CN", name, validity, key, NULL) : NULL;
 	bool ok = x != NULL && add_extension(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:1") &&
 	          add_extension(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
-	          add_extension(x, x, NID_subject_key_identifier, "hash") && X509_sign(x, key, EVP_sha256()) > 0;
+	          add_constraints(x, x, constraints) && add_extension(x, x, NID_subject_key_identifier, "hash") &&
+	          X509_sign(x, key, EVP_sha256()) > 0;
 	int code = ok ? make_pair(write_certificate(x, ""), key, ret_authority, err) : fail("cannot create the CA", err);
 	X509_free(x);
 	EVP_PKEY_free(key);
 	return code;
 }
 
-int pki_create_authority(const char *name, const struct pki_validity *validity, struct pki_pair *ret_authority,
-                         struct error *err)
+int pki_create_authority(const char *name, const char *constraints, const struct pki_validity *validity,
+                         struct pki_pair *ret_authority, struct error *err)
 {
-	return certify_authority(EVP_EC_gen("P-256"), name, validity, ret_authority, err);
+	return certify_authority(EVP_EC_gen("P-256"), name, constraints, validity, ret_authority, err);
 }
 
-int pki_recreate_authority(const char *key_pem, const char *name, const struct pki_validity *validity,
-                           struct pki_pair *ret_authority, struct error *err)
+int pki_recreate_authority(const char *key_pem, const char *name, const char *constraints,
+                           const struct pki_validity *validity, struct pki_pair *ret_authority, struct error *err)
 {
 	BIO *in = BIO_new_mem_buf(key_pem, -1);
 	EVP_PKEY *key = in != NULL ? PEM_read_bio_PrivateKey(in, NULL, NULL, NULL) : NULL;
 	BIO_free(in);
 	if (key != NULL)
-		return certify_authority(key, name, validity, ret_authority, err);
+		return certify_authority(key, name, constraints, validity, ret_authority, err);
 	ERR_clear_error();
 	return error_set(err, ERR_INVALID, "the CA's key is not a private key in PEM");
 }
@@ -158,6 +169,7 @@ static int read_signer(const struct pki_pair *authority, struct signer *ret_sign
 	}
 	BIO_free(certificate);
 	BIO_free(key);
+	name_constraints_read(authority->certificate, s.constraints);
 	*ret_signer = s;
 	if (s.certificate == NULL || s.key == NULL || X509_check_private_key(s.certificate, s.key) != 1 ||
 	    X509_check_ca(s.certificate) != 1) {
@@ -174,14 +186,19 @@ static const char *usage_of(enum identity_role role)
 }
 
 // Without an identity it is an intermediate authority.
-static bool add_purpose(X509 *x, X509 *issuer, const struct identity *identity, const char *spelled)
+static bool add_purpose(X509 *x, const struct signer *signer, const struct identity *identity, const char *spelled)
 {
+	X509 *issuer = signer->certificate;
 	char who[IDENTITY_TEXT_BYTES];
-	char names[sizeof "URI:" IDENTITY_SCHEME + sizeof who + SERVER_NAMES_SPELLED_BYTES];
+	char names[sizeof "URI:" IDENTITY_SCHEME "//" + sizeof who + SERVER_NAMES_SPELLED_BYTES];
 	if (identity == NULL)
 		return add_extension(x, issuer, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
-		       add_extension(x, issuer, NID_key_usage, "critical,keyCertSign,cRLSign");
-	(void)text_format(names, sizeof names, "URI:" IDENTITY_SCHEME "%s%s", identity_format(identity, who), spelled);
+		       add_extension(x, issuer, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+		       add_constraints(x, issuer, signer->constraints);
+	// Below a CA with constraints, Go's TLS clients, such as Prometheus, refuse a URI that has no host.
+	const char *slashes = signer->constraints[0] != '\0' && spelled[0] != '\0' ? "//" : "";
+	(void)text_format(names, sizeof names, "URI:" IDENTITY_SCHEME "%s%s%s", slashes, identity_format(identity, who),
+	                  spelled);
 	return add_extension(x, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
 	       add_extension(x, issuer, NID_key_usage, "critical,digitalSignature") &&
 	       add_extension(x, issuer, NID_ext_key_usage, usage_of(identity->role)) &&
@@ -195,14 +212,37 @@ struct subject {
 	struct pki_validity validity;
 	const char *chain; // that follows its certificate
 	const char *server_names; // may be NULL
+	bool needs_all_names;
 };
+
+// Spells the subject's server names, without those that the signer's constraints exclude.
+static int spell_allowed_names(const struct signer *signer, const struct subject *s, char *spelled, struct error *err)
+{
+	char allowed[SERVER_NAMES_BYTES] = "";
+	if (s->server_names == nullptr || s->server_names[0] == '\0')
+		return 0;
+	if (server_names_spell(s->server_names, spelled, err) != 0)
+		return ERR_INVALID;
+	for (struct list_reader l = { .rest = s->server_names }; list_next(&l);) {
+		const size_t n = strlen(allowed);
+		if (name_constraints_allow(signer->constraints, l.item))
+			text_format(allowed + n, sizeof allowed - n, "%s%s", n > 0 ? "," : "", l.item);
+		else if (s->needs_all_names)
+			return error_set(err, ERR_INVALID,
+			                 "the CA is not valid for %.70s. Add that name with --ca-names, to `anantactl pki init` or "
+			                 "to `anantactl pki rotate --new-ca`",
+			                 l.item);
+	}
+	spelled[0] = '\0';
+	return allowed[0] != '\0' ? server_names_spell(allowed, spelled, err) : 0;
+}
 
 static int sign_as(const struct signer *signer, const struct subject *s, char **ret_text, struct error *err)
 {
 	struct pki_validity held = s->validity;
 	struct certificate own;
 	char spelled[SERVER_NAMES_SPELLED_BYTES] = "";
-	if (s->server_names != NULL && s->server_names[0] != '\0' && server_names_spell(s->server_names, spelled, err) != 0)
+	if (spell_allowed_names(signer, s, spelled, err) != 0)
 		return ERR_INVALID;
 	certificate_read(signer->certificate, &own);
 	if (own.until_s < held.from_s)
@@ -213,8 +253,10 @@ static int sign_as(const struct signer *signer, const struct subject *s, char **
 		return error_set(err, ERR_INVALID,
 		                 "this CA may not sign another CA; create a new one with `anantactl pki init`, and add its "
 		                 "ca.crt to the ca.crt of every machine");
-	X509 *x = s->key != NULL ? create_certificate(s->name, &held, s->key, signer->certificate) : NULL;
-	bool ok = x != NULL && add_purpose(x, signer->certificate, s->identity, spelled) &&
+	// TLS libraries take a common name for a DNS name, and check it against the constraints.
+	const char *field = s->identity != nullptr && signer->constraints[0] != '\0' ? "OU" : "CN";
+	X509 *x = s->key != NULL ? create_certificate(field, s->name, &held, s->key, signer->certificate) : NULL;
+	bool ok = x != NULL && add_purpose(x, signer, s->identity, spelled) &&
 	          add_extension(x, signer->certificate, NID_subject_key_identifier, "hash") &&
 	          add_extension(x, signer->certificate, NID_authority_key_identifier, "keyid") &&
 	          X509_sign(x, signer->key, EVP_sha256()) > 0;
@@ -256,9 +298,11 @@ int pki_issue(const struct pki_pair *authority, const struct identity *identity,
 int pki_issue_server(const struct pki_pair *authority, const struct identity *identity, const char *names,
                      const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err)
 {
-	const struct subject s = {
-		.name = identity->name, .identity = identity, .validity = *validity, .server_names = names
-	};
+	const struct subject s = { .name = identity->name,
+		                       .identity = identity,
+		                       .validity = *validity,
+		                       .server_names = names,
+		                       .needs_all_names = true };
 	return sign_new_key(authority, s, ret_pair, err);
 }
 
@@ -359,8 +403,9 @@ int pki_sign_server_request(const struct pki_pair *authority, const struct ident
 	X509_REQ *parsed = read_request(request, err);
 	if (parsed == NULL)
 		return ERR_INVALID;
-	const struct subject s = { identity->name,         identity, X509_REQ_get0_pubkey(parsed), *validity,
-		                       authority->certificate, names };
+	const struct subject s = {
+		identity->name, identity, X509_REQ_get0_pubkey(parsed), *validity, authority->certificate, names, false
+	};
 	const int code = sign(authority, &s, ret_chain, err);
 	X509_REQ_free(parsed);
 	return code;

@@ -23,24 +23,27 @@ struct pki_pair {
 
 void pki_pair_fini(struct pki_pair *pair);
 
-// An authority of that name. ERR_NO_MEMORY, ERR_IO (OpenSSL's reason). The pair is for pki_pair_fini, as below.
-NODISCARD int pki_create_authority(const char *name, const struct pki_validity *validity,
+// An authority of that name, with these constraints (name_constraints.h). ERR_NO_MEMORY, ERR_IO (OpenSSL's reason).
+// The pair is for pki_pair_fini, as below.
+NODISCARD int pki_create_authority(const char *name, const char *constraints, const struct pki_validity *validity,
                                    struct pki_pair *ret_authority, struct error *err);
 
 // The same with a key that exists, for an authority whose certificate is lost. ERR_INVALID: it is no key.
-NODISCARD int pki_recreate_authority(const char *key_pem, const char *name, const struct pki_validity *validity,
-                                     struct pki_pair *ret_authority, struct error *err);
+NODISCARD int pki_recreate_authority(const char *key_pem, const char *name, const char *constraints,
+                                     const struct pki_validity *validity, struct pki_pair *ret_authority,
+                                     struct error *err);
 
 // A certificate of `identity`, signed by the authority; it never holds longer than the authority's own. ERR_INVALID when the
 // authority is none.
 NODISCARD int pki_issue(const struct pki_pair *authority, const struct identity *identity,
                         const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err);
 
-// The same, with names as for pki_sign_server_request.
+// The same, with names as for pki_sign_server_request. ERR_INVALID if the authority's constraints exclude one.
 NODISCARD int pki_issue_server(const struct pki_pair *authority, const struct identity *identity, const char *names,
                                const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err);
 
 // An authority that the first one vouches for, and that can sign certificates but no further authorities.
+// It gets the same constraints.
 NODISCARD int pki_create_intermediate(const struct pki_pair *authority, const char *name,
                                       const struct pki_validity *validity, struct pki_pair *ret_pair,
                                       struct error *err);
@@ -62,7 +65,8 @@ NODISCARD int pki_make_request(struct pki_pair *ret_request, struct error *err);
 NODISCARD int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
                                const struct pki_validity *validity, char **ret_chain, struct error *err);
 
-// The same, for a certificate that browsers accept under these names (server_names.h). NULL or "": none.
+// The same, for a certificate that browsers accept under these names (server_names.h). NULL or "": none. It leaves out
+// the names that the authority's constraints exclude, so that a gateway never fails to join or to renew.
 NODISCARD int pki_sign_server_request(const struct pki_pair *authority, const struct identity *identity,
                                       const char *names, const char *request, const struct pki_validity *validity,
                                       char **ret_chain, struct error *err);

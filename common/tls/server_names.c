@@ -9,6 +9,7 @@
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
 #include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 
 #define DIGITS "0123456789"
 #define LABEL_CHARACTERS DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
@@ -56,6 +57,17 @@ int server_names_spell(const char *names, char buf[SERVER_NAMES_SPELLED_BYTES], 
 		            l.item);
 	}
 	return 0;
+}
+
+const char *server_names_of_url(const char *url, char buf[SERVER_NAME_BYTES])
+{
+	struct typed_host host = {};
+	if (typed_host_parse(url, &host, nullptr) == 0 && host.has_addr)
+		ip_addr_format(&host.addr, host.name);
+	if (server_names_spell(host.name, (char[SERVER_NAMES_SPELLED_BYTES]){}, nullptr) != 0 ||
+	    !text_copy(buf, SERVER_NAME_BYTES, host.name))
+		buf[0] = '\0';
+	return buf;
 }
 
 static bool format_name(int type, const ASN1_STRING *value, char *buf)

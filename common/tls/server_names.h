@@ -15,6 +15,9 @@
 // ERR_INVALID or ERR_LIMIT.
 NODISCARD int server_names_spell(const char *names, char buf[SERVER_NAMES_SPELLED_BYTES], struct error *err);
 
+// Writes the host of a URL into `buf`, or "" if no certificate can have that name. Returns `buf`.
+const char *server_names_of_url(const char *url, char buf[SERVER_NAME_BYTES]);
+
 // Reads a certificate's server names into `buf`, which is "" if it has none. Returns ERR_INVALID or ERR_LIMIT if
 // another CA has signed names that this text cannot hold.
 struct x509_st;

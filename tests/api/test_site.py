@@ -48,7 +48,7 @@ class Shell(contextlib.ExitStack):
 def serve_https(lab):
     """Returns the URL, and the directory of the certificate."""
     url = lab.gateway_url.replace("http:", "https:")
-    tls = lab.ask("pki", "issue", "gateway/secure", "--authority", f"{lab.directory}/authority", "--address", "127.0.0.1,::1,lb.example.com")["dir"]
+    tls = lab.ask("pki", "issue", "gateway/secure", "--authority", f"{lab.directory}/authority", "--address", "127.0.0.1,::1,lb.localhost")["dir"]
     lab.configure("gateway1", "gateway", plain=False, url=url, tls=tls)
     return url, tls
 
@@ -102,7 +102,7 @@ class Deployment(ApiTest):
         browser.verify_flags |= ssl.VERIFY_X509_STRICT
 
         def shown():
-            with socket.create_connection(("127.0.0.1", port_of(lab))) as raw, browser.wrap_socket(raw, server_hostname="lb.example.com") as secure:
+            with socket.create_connection(("127.0.0.1", port_of(lab))) as raw, browser.wrap_socket(raw, server_hostname="lb.localhost") as secure:
                 return secure.getpeercert()
 
         first, first_key = shown(), pathlib.Path(tls, "tls.key").read_bytes()

@@ -164,6 +164,16 @@ class StolenKeys(Expelling):
         self.assertIn("--new-ca", first.anantactl("server", "expel", "server2", "--yes", check=False).stderr)
         self.expel(second, [first], lambda: first.anantactl("server", "expel", "server2", "--new-ca", "--yes"))
 
+    def test_a_new_ca_is_valid_for_the_gateways_and_the_given_names(self):
+        first, second = self.make_site(2)
+        issue = ("pki", "issue", "gateway/further", "--authority", "/etc/ananta/authority", "--address")
+        self.assertIn("--ca-names", first.anantactl(*issue, "lb.example.com", check=False).stderr)
+        first.anantactl("gateway", "set", "server2", "--url", "https://console.example.net:8443")
+        first.anantactl("pki", "rotate", "--new-ca", "--ca-names", "lb.example.com", "--yes")
+        first.anantactl(*issue, "lb.example.com,console.example.net,192.0.2.99")
+        self.assertIn("not valid for mail.example.org", first.anantactl(*issue, "mail.example.org", check=False).stderr)
+        eventually(lambda: first.run("curl", "--cacert", "/etc/ananta/authority/ca.crt", "https://192.0.2.12:8443/"), "curl trusts the second gateway")
+
     def test_a_new_issuer_ends_the_keys_of_a_replaced_server_also_after_a_restore(self):
         first, second = self.make_site(2)
         thief = self.add_server()

@@ -21,7 +21,7 @@ const struct pki_pair *test_authority(void)
 	static struct pki_pair authority;
 	struct pki_validity validity = days_around_now();
 	if (authority.key == NULL)
-		CHECK(pki_create_authority("tests", &validity, &authority, NULL) == 0);
+		CHECK(pki_create_authority("tests", "", &validity, &authority, NULL) == 0);
 	return &authority;
 }
 

@@ -211,7 +211,11 @@ static int sign_gateway_request(struct peer *p, const char *request, uint64_t no
 {
 	const struct issuer *issuer = &p->server->config.issuer;
 	char names[SERVER_NAMES_BYTES];
+	const struct object_key key = object_key_of_name(OBJECT_GATEWAY, p->who.name);
+	const struct http_gateway *listed = store_lookup(&p->server->machine.state.store, &key);
 	TRY(conn_server_names(p->conn, names, err));
+	if (names[0] == '\0' && listed != nullptr) // an earlier CA was not valid for its address
+		server_names_of_url(listed->url, names);
 	TRY(issuer_sign_server(issuer, &p->certificate.identity, names, request, now_s, first_good_s(p), ret_chain, err));
 	return certificate_parse(*ret_chain, &p->renewed, err);
 }

@@ -10,7 +10,7 @@
 #include "common/base/text.h"
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
-#include "common/tls/server_names.h"
+#include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/cli/shell/table.h"
 #include "common/io/os/utc.h"
@@ -78,7 +78,8 @@ static void say_made(const struct cli *cli, const char *what, const char *dir, u
 		printf("%s created in %s, valid until %.10s\n", what, cli_shown(dir), utc_format(until_s * 1000, time));
 }
 
-static int make_authority(const char *dir, const struct pki_validity *validity, struct error *err)
+static int make_authority(const char *dir, const char *constraints, const struct pki_validity *validity,
+                          struct error *err)
 {
 	char path[PATH_BYTES];
 	char name[64];
@@ -92,7 +93,7 @@ static int make_authority(const char *dir, const struct pki_validity *validity, 
 		return error_set(err, ERR_CONFLICT,
 		                 "%s: a CA already exists, and replacing it would invalidate its certificates", path);
 	(void)text_format(name, sizeof name, "Ananta authority of %.10s", utc_format(now_s() * 1000, today));
-	int code = pki_create_authority(name, validity, &authority, err);
+	int code = pki_create_authority(name, constraints, validity, &authority, err);
 	if (code != 0)
 		return code;
 	code = pki_write_authority(dir, &authority, err);
@@ -104,7 +105,9 @@ static enum status init_authority(struct cli *cli, const char *dir)
 {
 	struct error err = { 0 };
 	struct pki_validity validity;
-	if (read_validity(cli, AUTHORITY_DAYS, &validity, &err) != 0 || make_authority(dir, &validity, &err) != 0)
+	char constraints[NAME_CONSTRAINTS_BYTES];
+	if (read_validity(cli, AUTHORITY_DAYS, &validity, &err) != 0 ||
+	    ca_names_read(cli->options, constraints, &err) != 0 || make_authority(dir, constraints, &validity, &err) != 0)
 		return complain(&err);
 	say_made(cli, "authority", dir, validity.until_s);
 	return STATUS_DONE;
@@ -293,7 +296,8 @@ static enum status show_certificates(struct cli *cli, const char *dir)
 
 const struct command pki_commands[] = {
 	{ "pki", "init", CHANGES, TOPIC_ACCESS, "create a certificate authority (CA) in a directory",
-	  "pki init ./authority", .run = init_authority, OPERANDS(OPERAND("DIR", VALUE_TEXT)), OPTIONS(OPTION_DAYS) },
+	  "pki init ./authority", .run = init_authority, OPERANDS(OPERAND("DIR", VALUE_TEXT)),
+	  OPTIONS(OPTION_DAYS, OPTION_CA_NAMES) },
 	{ "pki", "issue", CHANGES, TOPIC_ACCESS,
 	  "issue a certificate. ROLE is manager (by its number), mux, agent, gateway, operator, viewer, placer or tenant",
 	  "pki issue mux/mux1 --authority ./authority", .run = issue_certificate,

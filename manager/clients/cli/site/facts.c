@@ -30,7 +30,7 @@
 
 enum { RECORD_BYTES_MAX = 1 << 16, ELECTION_MS = 3000, KERNEL_TEST_MS = 30000 };
 
-static int read_record(struct site *s, struct error *err)
+int facts_read_record(struct site *s, struct error *err)
 {
 	json_auto_t *document = nullptr;
 	if (!system_is_used(RECORD_PATH))
@@ -372,7 +372,7 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	f->is_pod = pod_is_of_site();
 	if (!f->is_root || (!f->has_systemd && !f->is_pod))
 		return 0;
-	TRY(read_record(&f->site, err));
+	TRY(facts_read_record(&f->site, err));
 	f->used_path = find_used(site_common_paths);
 	f->has_authority = system_is_used(SITE_AUTHORITY_DIR "/ca.crt");
 	f->has_issuer = system_is_used(SITE_ISSUER_DIR "/ca.crt");

@@ -12,3 +12,6 @@ void facts_gather_fabric(const struct site_request *r, struct site_facts *f);
 void facts_fini(struct site_facts *f);
 
 uint64_t facts_memory_mb(void);
+
+// Reads the machine's record. Without one, *s stays as it is.
+NODISCARD int facts_read_record(struct site *s, struct error *err);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/pools/pool.h"
+#include "common/tls/name_constraints.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/doctor/network.h"
 #include "manager/clients/cli/site/fabric.h"
@@ -25,6 +26,7 @@ struct site_request {
 	uint32_t n_ranges;
 	struct addr_range ranges[LIMIT_POOL_RANGES]; // of the pool
 	const char *authority; // the directory of a CA that exists
+	char ca_constraints[NAME_CONSTRAINTS_BYTES]; // of a new CA, without the machine's own subnets
 	const char *restore; // the file of a backup
 	struct backup_facts backup;
 	enum old_certificates old_certificates;

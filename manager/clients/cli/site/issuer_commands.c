@@ -3,6 +3,7 @@
 
 #include "common/base/scope.h"
 #include "common/tls/certificate_text.h"
+#include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/shell/consent.h"
 #include "manager/clients/cli/site/rotation.h"
 #include "manager/clients/cli/shell/shared_rows.h"
@@ -87,7 +88,8 @@ const struct command issuer_commands[] = {
 	{ "pki", "rotate", CHANGES, TOPIC_ACCESS,
 	  "replace the issuer under traffic, renew all machines, and refuse everything that earlier issuers have signed",
 	  "pki rotate", .run = rotate_issuer,
-	  OPTIONS(OPTION_SITE_AUTHORITY, OPTION_YES, OPTION_NEW_CA, OPTION_KEEP_TOKENS, OPTION_FORCE_ROTATION) },
+	  OPTIONS(OPTION_SITE_AUTHORITY, OPTION_YES, OPTION_NEW_CA, OPTION_CA_NAMES, OPTION_KEEP_TOKENS,
+	          OPTION_FORCE_ROTATION) },
 	{ 0 },
 };
 // clang-format on

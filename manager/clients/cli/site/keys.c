@@ -6,9 +6,9 @@
 
 #include "common/base/memory.h"
 #include "common/base/scope.h"
+#include "common/model/value_text.h"
 #include "common/tls/ca_renewal.h"
 #include "common/tls/certificate_text.h"
-#include "manager/clients/cli/site/site.h"
 
 static struct pki_validity valid_for(uint64_t days)
 {
@@ -40,7 +40,8 @@ bool keys_read_certificate(const char *dir, const char *name, struct certificate
 
 // Reads the CA in `dir`. A key without a certificate gets a new certificate. The caller must release the pair with
 // pki_pair_fini, also on failure.
-static int read_kept_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)
+static int read_kept_authority(const char *dir, const char *constraints, struct pki_pair *ret_authority,
+                               struct error *err)
 {
 	char name[NAME_BYTES];
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
@@ -49,7 +50,8 @@ static int read_kept_authority(const char *dir, struct pki_pair *ret_authority, 
 		return pki_read_authority(dir, ret_authority, err);
 	*ret_authority = kept;
 	TRY(credentials_read_text(dir, "ca.key", &kept.key, err));
-	return pki_recreate_authority(kept.key, name_of_today("authority", name), &validity, ret_authority, err);
+	return pki_recreate_authority(kept.key, name_of_today("authority", name), constraints, &validity, ret_authority,
+	                              err);
 }
 
 static int create_issuer(const struct pki_pair *authority, struct pki_pair *ret_issuer, struct error *err)
@@ -71,24 +73,32 @@ int keys_check_authority(const char *dir, struct error *err)
 	SCOPED(pki_pair_fini) struct pki_pair issuer = {};
 	if (!keys_has_file(dir, "ca.key"))
 		return error_set(err, ERR_INVALID, "%s is not a directory with the CA's key in ca.key", dir);
-	if (read_kept_authority(dir, &authority, err) != 0)
+	if (read_kept_authority(dir, "", &authority, err) != 0)
 		return error_prefix(err, "%s: ", dir);
 	if (create_issuer(&authority, &issuer, err) != 0)
 		return error_prefix(err, "%s: ", dir);
 	return 0;
 }
 
-int keys_create_authority(const char *kept_dir, struct error *err)
+int keys_create_authority(const char *kept_dir, const char *constraints, struct error *err)
 {
 	char name[NAME_BYTES];
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
 	SCOPED(pki_pair_fini) struct pki_pair authority = {};
 	if (kept_dir != nullptr) {
-		TRY(read_kept_authority(kept_dir, &authority, err));
+		TRY(read_kept_authority(kept_dir, constraints, &authority, err));
 		return credentials_write_text(SITE_AUTHORITY_DIR, "ca.crt", authority.certificate, false, err);
 	}
-	TRY(pki_create_authority(name_of_today("authority", name), &validity, &authority, err));
+	TRY(pki_create_authority(name_of_today("authority", name), constraints, &validity, &authority, err));
 	return pki_write_authority(SITE_AUTHORITY_DIR, &authority, err);
+}
+
+int keys_allow_subnets(const struct site *s, char *constraints, struct error *err)
+{
+	for (const struct optional_prefix *own = s->addresses; own < s->addresses + 2; own++)
+		if (own->is_set)
+			TRY(name_constraints_extend(constraints, IP_PREFIX_TEXT(&own->prefix), err));
+	return 0;
 }
 
 int keys_create_issuer(const char *kept_dir, struct error *err)

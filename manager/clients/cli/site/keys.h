@@ -4,14 +4,19 @@
 #pragma once
 
 #include "common/tls/credentials.h"
+#include "common/tls/name_constraints.h"
 #include "common/tls/pki.h"
+#include "manager/clients/cli/site/site.h"
 
 // Only an operator renews the authority, the issuer or root's certificate, which lies beside the issuer's key anyway.
 enum { KEYS_LASTING_DAYS = 3650, KEYS_PROGRAM_DAYS = 7 };
 
 // Sets up the site's CA, and creates a new one if `kept_dir` is NULL. Otherwise `kept_dir` has the ca.key of an
 // existing CA, and should have its ca.crt. That key is used where it is, and never copied.
-NODISCARD int keys_create_authority(const char *kept_dir, struct error *err);
+// `constraints` are for a new certificate of the CA.
+NODISCARD int keys_create_authority(const char *kept_dir, const char *constraints, struct error *err);
+// Extends a new CA's constraints by the subnets of a machine, where later gateways are likely to be too.
+NODISCARD int keys_allow_subnets(const struct site *s, char *constraints, struct error *err);
 // Creates the site's issuer, signed with the CA's key in `kept_dir`, or in the site's own directory if that is NULL.
 NODISCARD int keys_create_issuer(const char *kept_dir, struct error *err);
 

@@ -9,6 +9,7 @@
 #include "common/model/fields.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/site/fabric_options.h"
 #include "manager/clients/rpc/manager_names.h"
 
@@ -98,6 +99,7 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 		return error_prefix(err, "--port: ");
 	if (r->restore != nullptr && read_backup(r, err) != 0)
 		return error_prefix(err, "--restore: ");
+	TRY(ca_names_read(o, r->ca_constraints, err));
 	if (old_certificates_read(o, &r->old_certificates, err) != 0)
 		return ERR_INVALID;
 	const bool keeps_ca = r->authority != nullptr || access(SITE_AUTHORITY_DIR "/ca.key", F_OK) == 0;

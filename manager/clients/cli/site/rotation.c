@@ -6,9 +6,12 @@
 
 #include "common/base/memory.h"
 #include "common/base/scope.h"
+#include "common/model/schema.h"
 #include "common/tls/certificate_text.h"
+#include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/shell/ack_wait.h"
 #include "manager/clients/cli/shell/polling.h"
+#include "manager/clients/cli/site/facts.h"
 #include "manager/clients/cli/site/keys.h"
 #include "manager/clients/cli/site/site.h"
 #include "manager/clients/rpc/access_client.h"
@@ -184,6 +187,29 @@ static int check_rotation(const struct cli *cli, struct rotation *r, struct erro
 	return 0;
 }
 
+// Makes a new CA valid for the names of the old one, this machine's subnets, and the URLs of all gateways.
+static int choose_constraints(struct cli *cli, struct rotation *r, struct error *err)
+{
+	struct site own = {};
+	const bool makes_ca = r->ca.key == nullptr;
+	// Until the site is finalized, a manager of the last release may sign, and its certificates would violate them.
+	const bool is_constrained = makes_ca && cli->state.schema >= SCHEMA_CLOSED_VMS;
+	if (!is_constrained && options_has(cli->options, "--ca-names"))
+		return error_set(err, ERR_INVALID, "--ca-names: needs %s",
+		                 makes_ca ? "`anantactl cluster finalize` first" : "--new-ca, and no --authority");
+	if (!is_constrained)
+		return 0;
+	TRY(ca_names_read(cli->options, r->constraints, err));
+	TRY(name_constraints_extend(r->constraints, NAME_CONSTRAINTS_TEXT(r->managers[0].authorities), err));
+	TRY(facts_read_record(&own, err));
+	TRY(keys_allow_subnets(&own, r->constraints, err));
+	SCOPED(access_reply_fini) struct access_reply reply = {};
+	TRY(access_client_ask(cli->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, err));
+	for (const struct http_gateway *g = reply.gateways; g < reply.gateways + reply.n_gateways; g++)
+		TRY(name_constraints_extend(r->constraints, server_names_of_url(g->url, (char[SERVER_NAME_BYTES]){}), err));
+	return 0;
+}
+
 static void print_unreachable(const struct rotation *r, FILE *out, const char *before, const char *after)
 {
 	json_auto_t *names = holders_list_unreachable(&r->holders);
@@ -229,6 +255,10 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 		status = holders_wait(cli, &r->holders, ISSUER_LIST_NO_GENERATION, CONNECT_MS, &n_left);
 	if (status != STATUS_DONE)
 		return status;
+	if (choose_constraints(cli, r, &err) != 0) {
+		cli_complain("%s", err.text);
+		return err.code == ERR_INVALID ? STATUS_USAGE : STATUS_REFUSED;
+	}
 	print_unreachable(r, stderr, "These would be locked out: ", ".");
 	for (uint32_t i = 0; i < r->holders.n && !options_has(cli->options, "--force"); i++)
 		if (r->holders.items[i].is_unreachable) {
@@ -243,6 +273,9 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 		fprintf(stderr, "The CA is replaced too, so browsers must trust %s/ca.crt afterwards.\n", r->ca_dir);
 	else
 		fprintf(stderr, "The CA stays, so browsers and curl go on trusting the old issuer. --new-ca ends that too.\n");
+	const char *names = r->ca.key != nullptr ? NAME_CONSTRAINTS_TEXT(r->ca.certificate) : r->constraints;
+	if (r->replaces_ca && names[0] != '\0')
+		fprintf(stderr, "It is valid only for %s. Gateways lose any other name that --ca-names does not add.\n", names);
 	if (!options_has(cli->options, "--keep-tokens"))
 		fprintf(stderr, "All join tokens and access tokens are revoked.\n");
 	return STATUS_DONE;
@@ -322,7 +355,7 @@ static int create_issuer(struct rotation *r, struct error *err)
 	certificate_format_time(now_s, today);
 	text_format(name, sizeof name, "Ananta authority of %s", today);
 	if (r->ca.key == nullptr)
-		TRY(pki_create_authority(name, &validity, &r->ca, err));
+		TRY(pki_create_authority(name, r->constraints, &validity, &r->ca, err));
 	const uint64_t inherited_s = now_s + (old->until_s - old->from_s);
 	if (inherited_s > validity.until_s || !ends_with_ca(&r->managers[0], old))
 		validity.until_s = inherited_s;

@@ -2,6 +2,7 @@
 // A run that was interrupted leaves a cluster that works, and the next run begins again with another issuer.
 #pragma once
 
+#include "common/tls/name_constraints.h"
 #include "common/tls/pki.h"
 #include "manager/clients/cli/site/holders.h"
 
@@ -21,6 +22,7 @@ struct rotation {
 	uint64_t last_manager;
 	const char *ca_dir;
 	struct pki_pair ca; // empty until a new one is created
+	char constraints[NAME_CONSTRAINTS_BYTES]; // of a CA that is to be created
 	bool replaces_ca;
 	struct pki_pair issuer;
 	struct holders holders;

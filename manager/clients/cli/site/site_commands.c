@@ -6,6 +6,7 @@
 
 #include "common/base/scope.h"
 #include "common/model/value_text.h"
+#include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/routers/password_options.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/cli/shell/consent.h"
@@ -191,6 +192,22 @@ static void warn_if_context_is_hidden(json_t *report)
 		add_warning(report, "your own context comes before this machine's; see `anantactl context show`");
 }
 
+static void warn_if_ca_excludes_gateway(const struct site *s, json_t *report)
+{
+	char host[SERVER_NAME_BYTES];
+	struct error warning = {};
+	SCOPED_MEMORY char *authorities = nullptr;
+	server_names_of_url(SITE_GATEWAY_URL_TEXT(s), host);
+	if (credentials_read_text(site_roles[JOIN_GATEWAY].tls_dir, "ca.crt", &authorities, &warning) != 0 ||
+	    name_constraints_allow(NAME_CONSTRAINTS_TEXT(authorities), host))
+		return;
+	error_set(&warning, ERR_INVALID,
+	          "the site's CA is not valid for %s, so browsers and curl refuse this gateway. `anantactl pki rotate "
+	          "--new-ca` on a manager makes one for all gateways",
+	          host);
+	add_warning(report, warning.text);
+}
+
 static void warn_of_filter(json_t *report, const char *fault)
 {
 	char text[384];
@@ -275,8 +292,10 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 		if (!run->facts->is_pod)
 			warn_if_context_is_hidden(report);
 		list_next(run, json_object_get(report, "next"));
-		if (join_roles_have(run->site.roles, JOIN_GATEWAY))
+		if (join_roles_have(run->site.roles, JOIN_GATEWAY)) {
 			json_object_set_new(report, "console", json_string(SITE_GATEWAY_URL_TEXT(&run->site)));
+			warn_if_ca_excludes_gateway(&run->site, report);
+		}
 	}
 	return STATUS_DONE;
 }
@@ -434,7 +453,7 @@ const struct command site_commands[] = {
 	          OPTION("--pool", "ADDRESSES,...", VALUE_TEXT,
 	                 "unused addresses for the pool \"default\": prefixes, ranges A-B or single ones", .is_list = true),
 	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`"),
-	          OPTION_OLD_CERTIFICATES,
+	          OPTION_OLD_CERTIFICATES, OPTION_CA_NAMES,
 	          OPTION("--announce", "HOW", VALUE_TEXT,
 	                 "how a new site announces VIPs: bgp, which also turns locators on, or segment (default: segment, "
 	                 "unless this machine has BGP)",

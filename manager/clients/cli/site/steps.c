@@ -57,6 +57,14 @@ static int claim_machine(struct site_run *run, struct error *err)
 	return 0;
 }
 
+static int make_authority(const struct site_run *run, struct error *err)
+{
+	char constraints[NAME_CONSTRAINTS_BYTES];
+	memcpy(constraints, run->request->ca_constraints, sizeof constraints);
+	TRY(keys_allow_subnets(&run->site, constraints, err));
+	return keys_create_authority(run->facts->kept_authority, constraints, err);
+}
+
 // A restored site goes on with the next number, so that an old manager that comes back sees that it was replaced.
 static uint64_t choose_manager_id(const struct site_run *run)
 {
@@ -422,7 +430,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_CLAIM: return claim_machine(run, err);
 	case STEP_ORIGIN: return origin_write(run->site.interface, err);
 	case STEP_DISCARD: return discard_manager(run, err);
-	case STEP_AUTHORITY: return keys_create_authority(run->facts->kept_authority, err);
+	case STEP_AUTHORITY: return make_authority(run, err);
 	case STEP_ISSUER: return keys_create_issuer(run->facts->kept_authority, err);
 	case STEP_RENEW_AUTHORITY: return keys_renew_authority(run->request->authority, &run->warning, err);
 	case STEP_CERTIFICATE: return issue_certificate(run, role, err);

@@ -17,7 +17,7 @@ static char *renewal;
 
 static void renew_expired(struct pki_pair *ret_ca, struct pki_pair *ret_issuer, char **ret_renewal)
 {
-	ck_assert_int_eq(pki_create_authority("ca", &first_life, ret_ca, &err), 0);
+	ck_assert_int_eq(pki_create_authority("ca", "", &first_life, ret_ca, &err), 0);
 	ck_assert_int_eq(pki_create_intermediate(ret_ca, "issuer", &first_life, ret_issuer, &err), 0);
 	ck_assert_int_eq(ca_renewal_sign(ret_ca, ret_issuer->certificate, NOW_S, &wanted, ret_renewal, &err), 0);
 }
@@ -95,7 +95,7 @@ END_TEST
 START_TEST(a_valid_ca_stays_and_bounds_its_renewed_issuer)
 {
 	struct certificate c;
-	ck_assert_int_eq(pki_create_authority("ca", &(struct pki_validity){ BORN_S, NOW_S + 5 }, &ca, &err), 0);
+	ck_assert_int_eq(pki_create_authority("ca", "", &(struct pki_validity){ BORN_S, NOW_S + 5 }, &ca, &err), 0);
 	ck_assert_int_eq(pki_create_intermediate(&ca, "issuer", &first_life, &issuer, &err), 0);
 	ck_assert_int_eq(ca_renewal_sign(&ca, issuer.certificate, NOW_S, &wanted, &renewal, &err), 0);
 	ck_assert_str_eq(ca_in(renewal), ca.certificate);
@@ -106,7 +106,7 @@ END_TEST
 
 START_TEST(an_expired_ca_refuses_to_sign)
 {
-	ck_assert_int_eq(pki_create_authority("ca", &first_life, &ca, &err), 0);
+	ck_assert_int_eq(pki_create_authority("ca", "", &first_life, &ca, &err), 0);
 	ck_assert_int_eq(pki_create_intermediate(&ca, "issuer", &wanted, &issuer, &err), ERR_INVALID);
 }
 END_TEST

@@ -104,7 +104,7 @@ START_TEST(every_file_that_is_wrong_is_named)
 	uint64_t now_s = (uint64_t)time(NULL);
 	struct pki_validity validity = { now_s - DAY_S, now_s + DAY_S };
 	struct pki_pair foreign;
-	ck_assert_int_eq(pki_create_authority("others", &validity, &foreign, NULL), 0);
+	ck_assert_int_eq(pki_create_authority("others", "", &validity, &foreign, NULL), 0);
 	begin();
 	test_pki_write(dir, "mux/mux1");
 	write_text("ca.crt", foreign.certificate);

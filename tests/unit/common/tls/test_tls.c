@@ -120,7 +120,7 @@ START_TEST(certificates_that_do_not_hold_are_refused_and_both_sides_know_why)
 	struct pki_validity future = { now_s + DAY_S / 4, now_s + DAY_S / 2 };
 	struct pki_validity now = { now_s - DAY_S, now_s + DAY_S };
 	struct pki_pair foreign;
-	ck_assert_int_eq(pki_create_authority("tests", &now, &foreign, NULL), 0); // of the same name
+	ck_assert_int_eq(pki_create_authority("tests", "", &now, &foreign, NULL), 0); // of the same name
 	expect_refusal("expired client", test_credentials_of(test_authority(), "mux/m", &past),
 	               test_credentials("manager/1"), "refuses the certificate of this side: expired on ",
 	               "certificate refused: expired on ");
@@ -145,7 +145,7 @@ START_TEST(a_certificate_that_signs_itself_or_names_no_role_is_refused)
 	struct pki_validity now = { now_s - DAY_S, now_s + DAY_S };
 	struct pki_pair own;
 	struct credentials *credentials;
-	ck_assert_int_eq(pki_create_authority("me", &now, &own, NULL), 0);
+	ck_assert_int_eq(pki_create_authority("me", "", &now, &own, NULL), 0);
 	struct credentials_pem pem = { test_authority()->certificate, own.certificate, own.key };
 	ck_assert_int_eq(credentials_create(&pem, &credentials, NULL), 0);
 	expect_refusal("signs itself", credentials, test_credentials("manager/1"), "refuses the certificate of this side",

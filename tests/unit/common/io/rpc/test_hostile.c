@@ -213,7 +213,7 @@ START_TEST(a_certificate_that_does_not_hold_is_refused_before_anybody_hears_of_t
 	struct pki_pair foreign;
 	struct end e;
 	set_up();
-	ck_assert_int_eq(pki_create_authority("elsewhere", &now, &foreign, NULL), 0);
+	ck_assert_int_eq(pki_create_authority("elsewhere", "", &now, &foreign, NULL), 0);
 	struct credentials *bad[] = { test_credentials_of(test_authority(), "operator/late", &past),
 		                          test_credentials_of(&foreign, "operator/eve", &now) };
 	for (uint64_t i = 0; i < 2; i++) {

@@ -2,7 +2,9 @@
 #include "tests/support/suite.h"
 
 #include <openssl/pem.h>
+#include <stdcountof.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -136,4 +138,48 @@ START_TEST(json_lists_a_certificate_whatever_its_name_holds)
 }
 END_TEST
 
-SUITE_MAIN("cli-pki", an_authority_issues_what_programs_can_load, json_lists_a_certificate_whatever_its_name_holds)
+// Signs a certificate as the thief of a key would, and verifies it as a client that trusts the CA.
+static void check_forgery(const char *signer, const char *names, const char *purpose, int code, const char *words)
+{
+	setenv("SIGNER", signer, 1);
+	setenv("NAMES", names, 1);
+	setenv("PURPOSE", purpose, 1);
+	CHECK_RUN(in_dir("openssl req -config /dev/null -x509 -key ca/gateway-gw/tls.key -subj /CN=mail.example.org "
+	                 "-CA $SIGNER/ca.crt -CAkey $SIGNER/ca.key -addext subjectAltName=$NAMES -out forged.crt"),
+	          0, "");
+	CHECK_RUN(in_dir("openssl verify -CAfile ca/ca.crt -untrusted ca/issuer/ca.crt -purpose $PURPOSE forged.crt"), code,
+	          words);
+}
+
+START_TEST(a_ca_is_valid_only_for_the_names_of_gateways)
+{
+	static const char *const foreign[] = { "DNS:mail.example.org", "DNS:notlb.example.com", "IP:192.0.3.1",
+		                                   "IP:2001:db8::1", "URI:a:b" };
+	text_copy(dir, sizeof dir, "/tmp/test-pki-XXXXXX");
+	ck_assert_ptr_nonnull(mkdtemp(dir));
+	CHECK_RUN(in_dir("ctl pki init ca --ca-names https://lb"), 2, "--ca-names: must be");
+	CHECK_RUN(in_dir("ctl pki init ca --ca-names lb.example.com,192.0.2.11/24 && ctl pki delegate --authority ca"), 0,
+	          "");
+	CHECK_RUN(in_dir("ctl pki issue gateway/gw --authority ca --address 10.0.0.1,example.com"), 2,
+	          "not valid for example.com", "--ca-names");
+	CHECK_RUN(in_dir("ctl pki issue gateway/gw --authority ca --address 10.0.0.1,192.0.2.99,fd00::1,a.LB.example.com"),
+	          0, "");
+	CHECK_RUN(in_dir("openssl verify -CAfile ca/ca.crt -purpose sslserver -verify_ip 192.0.2.99 ca/gateway-gw/tls.crt"),
+	          0, "OK");
+	CHECK_RUN(in_dir("openssl x509 -noout -ext subjectAltName -in ca/gateway-gw/tls.crt"), 0,
+	          "URI:ananta://gateway/gw");
+	CHECK_RUN(in_dir("ctl pki show ca/gateway-gw -o json"), 0, "\"gateway/gw\"", "\"subject\": \"gw\"");
+	CHECK_RUN(in_dir("ctl pki issue operator/root.a --authority ca && openssl verify -CAfile ca/ca.crt "
+	                 "ca/operator-root.a/tls.crt"),
+	          0, "OK");
+	for (size_t i = 0; i < 2 * countof(foreign); i++)
+		check_forgery(i % 2 == 0 ? "ca" : "ca/issuer", foreign[i / 2], "sslserver", 2, "subtree violation");
+	check_forgery("ca/issuer", "DNS:lb.example.com", "sslserver", 0, "OK");
+	check_forgery("ca/issuer", "DNS:localhost,email:a@example.org", "smimesign", 2, "purpose");
+	CHECK_RUN(in_dir("rm -r ca forged.crt"), 0, "");
+	rmdir(dir);
+}
+END_TEST
+
+SUITE_MAIN("cli-pki", a_ca_is_valid_only_for_the_names_of_gateways, an_authority_issues_what_programs_can_load,
+           json_lists_a_certificate_whatever_its_name_holds)

@@ -265,7 +265,7 @@ START_TEST(a_manager_takes_only_a_newer_issuer_of_its_own_ca_from_an_operator)
 	begin(1, "false");
 	struct credentials *operator= cluster.operator_credentials;
 	ck_assert_int_eq(
-		pki_create_authority("other", &(struct pki_validity){ now_s - 7200, now_s + 7200 }, &foreign, NULL), 0);
+		pki_create_authority("other", "", &(struct pki_validity){ now_s - 7200, now_s + 7200 }, &foreign, NULL), 0);
 	struct pki_pair issuers[2] = { create_issuer(&foreign), create_issuer(test_authority()) };
 	ck_assert_int_eq(
 		send_step(0, operator,(struct issuer_change){ .step = ISSUER_ADD_CA, .authorities = foreign.certificate }),

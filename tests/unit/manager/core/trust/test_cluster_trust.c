@@ -232,7 +232,7 @@ START_TEST(an_open_connection_ends_when_its_authority_is_taken_out)
 	struct visit of_other;
 	struct visit of_ours;
 	begin(1);
-	ck_assert_int_eq(pki_create_authority("other", &validity, &other, NULL), 0);
+	ck_assert_int_eq(pki_create_authority("other", "", &validity, &other, NULL), 0);
 	write_authority("other", &other);
 	struct credentials *credentials;
 	CHECK_RUN("cd $DIR; ctl pki issue viewer/bob --authority other && cat authority/ca.crt other/ca.crt | tee "
@@ -366,7 +366,7 @@ START_TEST(followers_authorities_and_operators_are_warned_of)
 	char name[16];
 	char identity[16];
 	begin(3);
-	ck_assert_int_eq(pki_create_authority("the old one", &ending, &old, NULL), 0);
+	ck_assert_int_eq(pki_create_authority("the old one", "", &ending, &old, NULL), 0);
 	write_authority("old", &old);
 	CHECK_RUN("cd $DIR; for i in 1 2 3; do cat old/ca.crt >>tls$i/ca.crt; done", 0, "");
 	const uint32_t follower = (cluster_leader(&cluster) + 1) % 3;
