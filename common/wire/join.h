@@ -3,6 +3,7 @@
 
 #include "common/model/limits.h"
 #include "common/model/objects/object.h"
+#include "common/model/routes/bird_config.h"
 #include "common/model/trust/token.h"
 
 struct join_request {
@@ -27,6 +28,8 @@ struct join_reply {
 	char *tenant_chain;
 	char tenant[NAME_BYTES]; // the token's
 	uint32_t schema; // of the cluster
+	bool has_bgp_password; // the site has one, and these roles get it
+	char bgp_password[BGP_PASSWORD_BYTES]; // not in a preview
 	// For a manager:
 	char *issuer_certificate;
 	char *issuer_key;

@@ -36,6 +36,8 @@ static const struct field reply_fields[] = {
 	{ .type = FIELD_TEXT, AT(join_reply, tenant) },
 	{ PEM("gateway_chain", join_reply, chains[JOIN_GATEWAY]) },
 	{ NUMBER(join_reply, schema) },
+	{ .type = FIELD_FLAG, AT(join_reply, has_bgp_password) },
+	{ .type = FIELD_TEXT, AT(join_reply, bgp_password) },
 };
 const struct record join_reply_record = { "an answer to a join", RECORD(reply_fields) };
 

@@ -35,18 +35,19 @@ class Length(unittest.TestCase):
 
 
 class OnFabric(unittest.TestCase):
-    token = ""
-
     def build(self, *machines, **more):
         self.fabric = self.enterContext(Fabric(*machines, **more))
         self.nodes = self.fabric.nodes
+        self.tokens = {}
         self.manager = self.nodes["mgr1"]
 
     def shell(self, machine, script):
-        """Pastes the last token that a command has printed, as a reader does."""
-        code, output = in_home(self.nodes[machine], script.replace("ananta1-...", self.token))
-        if token := re.search(r"ananta1-\S+", output):
-            self.token = token[0]
+        """Pastes the last token that a command has printed for the role, as a reader does."""
+        if "ananta1-..." in script:
+            script = script.replace("ananta1-...", self.tokens[re.search(r"--roles (\w+)", script)[1]])
+        code, output = in_home(self.nodes[machine], script)
+        if invitation := re.search(r"(?s)admits \d+ machines? as (\S+) .*(ananta1-\S+)", output):
+            self.tokens.update(dict.fromkeys(invitation[1].split(","), invitation[2]))
         return code, output
 
     def expect(self, machine, script, code, words):
@@ -57,6 +58,12 @@ class OnFabric(unittest.TestCase):
 
     def reader(self, page):
         return Reader(page, self.shell, "mgr1")
+
+    def found(self, replacements=None):
+        """Runs the guide's commands on the first manager."""
+        page = self.reader(INSTALLING)
+        page.commands = [command for command in page.commands if not command.machine]
+        page.run("token create --roles agent", replace=replacements)
 
     def start_routers(self):
         for name in ("spine1", "leaf1", "leaf2"):
@@ -192,9 +199,10 @@ class SevenMachines(OnFabric):
 class RoutedLinks(OnFabric):
     def test_numbered_and_unnumbered_links_carry_both_families_with_a_password(self):
         self.build("mgr1", "mux1", "host1", has_routed_links=True)
-        for name in self.fabric.names:
-            self.nodes[name].write("/root/bgp-password", "not-for-users\n")
-        self.reader(INSTALLING).run("token create", replace={"10.1.0.0/16": "10.1.0.0/16,2001:db8:1::/48"})
+        self.found({"10.1.0.0/16": "10.1.0.0/16,2001:db8:1::/48"})
+        password = self.manager.run("cat", "/etc/ananta/issuer/bgp-password").stdout
+        for name in ("mux1", "host1"):
+            self.nodes[name].write("/root/bgp-password", password)
         with self.reader(FABRIC) as page:
             leaf = page.take("router config").script
             page.execute(Command(leaf + leaf.replace("65011", "65012").replace("10.0.1.1", "10.0.1.2").replace("10.21", "10.22").replace("leaf1", "leaf2")))
@@ -204,7 +212,7 @@ class RoutedLinks(OnFabric):
             self.manager.anantactl("vip", "create", f"web{len(vip)}", "--address", vip, "--port", "80:8080", "--to", f"[{dip}]" if ":" in dip else dip)
             self.wait_until_served_by("vm1-1", vip=vip)
         self.assertIn("65001:100", self.fabric.vtysh("leaf1", f"show bgp ipv4 unicast {VIP}"))
-        self.expect("mux1", "setpriv --reuid nobody --regid nogroup --clear-groups grep -rs not-for-users /etc/ananta /etc/bird /etc/systemd", 2, "^$")
+        self.expect("mux1", f"setpriv --reuid nobody --regid nogroup --clear-groups grep -rs {password.strip()} /etc/ananta /etc/bird /etc/systemd", 2, "^$")
         for name in ("mux1", "host1"):
             self.expect(name, printed_join(FABRIC, name), 0, "Nothing needs to change")
             self.nodes[name].power_off()
@@ -214,10 +222,28 @@ class RoutedLinks(OnFabric):
 
 
 @long_tier
+class Password(OnFabric):
+    def test_a_node_gets_the_password_and_names_a_router_that_lacks_it(self):
+        self.build("mgr1", "host1")
+        self.found()
+        password = self.manager.run("cat", "/etc/ananta/issuer/bgp-password").stdout.strip()
+        self.manager.run("sed", "-i", f"/nodes password {password}/d", "/root/leaf2.conf")
+        self.start_routers()
+        join, lacks = printed_join(INSTALLING, "host1"), "10.0.1.2 does not come up: the router lacks the BGP password"
+        shown = self.expect("host1", join, 0, f"(?s)1 BGP session is up.*{lacks}")
+        shown += self.expect("host1", "anantactl doctor --local", 5, lacks)
+        shown += self.expect("host1", join + " --communities 65002:7", 0, "1 BGP session is up")
+        for name in ("mgr1", "host1"):
+            shown += self.shell(name, "journalctl; ps axww; anantactl audit; anantactl events; anantactl settings show; cat /var/log/ananta/*")[1]
+        self.assertNotIn(password, shown)
+        self.assertNotIn("10.0.1.2 does not come up", self.expect("host1", join + " --no-password", 0, "1 BGP session is up"))
+
+
+@long_tier
 class Mistakes(OnFabric):
     def setUp(self):
         self.build("mgr1", "mux1", "host1", "host2")
-        self.reader(INSTALLING).run("token create")
+        self.found()
         self.start_routers()
 
     def expect_refusal(self, machine, script, code, words):

@@ -67,7 +67,8 @@ class Routers(unittest.TestCase):
         """The output of each command in a section."""
         self.write("bgp-password", "...\n")
         return [self.lab.exec("router1", "env", "-C", self.directory, "-u", "ANANTA_MANAGERS", "-u", "ANANTA_TLS", "sh", "-c",
-                              command.replace("config frr", f"config {software}")).stdout for command in blocks(GUIDE, heading, "sh")]
+                              command.replace("config frr", f"config {software} --password-file bgp-password")).stdout
+                for command in blocks(GUIDE, heading, "sh")]
 
     def assert_filters(self):
         """mgr1 plays a mux, and then a host. One update carries all routes of a family, so the refused ones have arrived with the others."""

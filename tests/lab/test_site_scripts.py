@@ -146,7 +146,7 @@ class Cloud(OnFabric):
         eventually(lambda: neighbor not in json.loads(self.fabric.vtysh("leaf1", "show bgp neighbors json")), "the leaf begins no graceful restart")
 
     def found_and_join(self):
-        founded = json_of(self.manager, "init --roles manager,gateway --announce bgp --pool 203.0.113.0/25")
+        founded = json_of(self.manager, "init --roles manager,gateway --announce bgp --no-password --pool 203.0.113.0/25")  # the leaf has none
         self.assertEqual(founded["roles"], ["manager", "gateway"])
         self.assertIs(self.manager.ask("settings", "show")["networks"].get("locators"), True)
         join = re.search(r"anantactl (join .*)", self.manager.anantactl("token", "create", "--uses", "2", "--prefixes", "10.1.0.0/16").stdout)[1]

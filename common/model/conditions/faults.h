@@ -112,7 +112,8 @@
 	FINDING(LARGE_PACKETS_LOST, "large-packets-lost", FAIL, PATHS, \
 	  "raise the MTU of the links between muxes and hosts to at least that of the uplinks") \
 	TROUBLE(BGP_DOWN, "bgp-down", FAIL, BGP, \
-	  "compare address, AS number and password with the router's; TCP port 179 must be open", "mux, host", \
+	  "compare address, AS number and password with the router's; TCP port 179 must be open. On a node that " \
+	  "`join` has set up, `anantactl doctor --local` tests whether the router lacks the password", "mux, host", \
 	  "a [BGP session](../guides/routers.md#sessions) is down") \
 	TROUBLE(BFD_DOWN, "bfd-down", FAIL, BGP, "enable BFD on the router; UDP port 3784 must be open", "mux, host", \
 	  "a BFD session is down") \

@@ -7,6 +7,7 @@
 #include "common/model/value_text.h"
 #include "common/tls/pki.h"
 #include "common/tls/token_text.h"
+#include "manager/config/bgp_password.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -222,6 +223,22 @@ int application_list_managers(const struct store *store, struct join_reply *repl
 	return 0;
 }
 
+// A tenant's machines and a gateway have no BGP sessions. A preview leaves no audit record, so it gets no secret.
+static int add_bgp_password(const struct server *s, struct application *a, struct error *err)
+{
+	struct join_reply *reply = &a->reply.join_reply;
+	if (a->join.tenant[0] != '\0' || (a->join.roles & JOIN_USUAL_ROLES) == 0)
+		return 0;
+	if (bgp_password_read(s->config.issuer.dir, reply->bgp_password, err) != 0) {
+		err->code = ERR_CONFLICT;
+		return error_prefix(err, "manager %llu cannot read ", (unsigned long long)s->config.id);
+	}
+	reply->has_bgp_password = reply->bgp_password[0] != '\0';
+	if (a->request.join_request.is_preview)
+		explicit_bzero(reply->bgp_password, sizeof reply->bgp_password);
+	return 0;
+}
+
 int application_prepare(struct server *s, struct application *a, const struct certificate *shown, struct error *err)
 {
 	const struct store *store = &s->machine.state.store;
@@ -236,6 +253,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 		TRY(rehearse_join(s, a, err));
 		TRY(check_grantable(s, a->join.roles, err));
 	}
+	TRY(add_bgp_password(s, a, err));
 	reply->schema = store->schema;
 	if (a->request.join_request.is_preview)
 		return application_list_managers(store, reply, err);

@@ -13,6 +13,7 @@
 #include "common/model/shared_names.h"
 #include "common/bpf/loader/inspect.h"
 #include "common/tls/credentials_check.h"
+#include "manager/clients/cli/doctor/local_bgp.h"
 #include "manager/clients/cli/doctor/local_network.h"
 #include "manager/clients/cli/doctor/local_peers.h"
 #include "manager/clients/cli/doctor/local_sharing.h"
@@ -236,6 +237,13 @@ static void check_disk(struct machine *m, struct report *r)
 		report_add(r, "disk", CHECK_OK, nullptr, "%llu MiB are left for %s", left >> 20, dir);
 }
 
+static void check_bgp_password(struct machine *m, struct report *r)
+{
+	struct error why;
+	if (local_bgp_find_missing_password(&why))
+		report_add(r, "bgp", CHECK_FAIL, "give the router the password", "%s", why.text);
+}
+
 #define OF(program) (1u << (program))
 
 static const struct {
@@ -247,6 +255,7 @@ static const struct {
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_program },
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_addresses },
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_gateways },
+	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_bgp_password },
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_sharing },
 	{ OF(PROGRAM_MANAGER), check_listening },
 	{ OF(PROGRAM_MANAGER) | OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_managers },

@@ -51,6 +51,7 @@ struct router {
 	uint32_t bfd_multiplier;
 	uint32_t hold_s;
 	bool has_weights; // its upstream routers learn how many muxes are behind it
+	struct router_peers outside; // its ports that lead neither to a mux nor to a host
 	struct router_peers groups[ROUTER_GROUPS];
 	struct router_prefixes lists[ROUTER_LISTS];
 };
@@ -66,6 +67,9 @@ NODISCARD int router_add_peers(struct router *r, enum router_group group, const 
 // Fuzz target: tests/fuzz/router.
 NODISCARD int router_add_prefixes(struct router *r, enum router_list list, const char *text, struct error *err);
 
+// Parses an operator's list of interfaces, and adds them to the outside ports. Fails with ERR_INVALID.
+NODISCARD int router_add_outside(struct router *r, const char *text, struct error *err);
+
 // Checks that the router's options are consistent. Returns ERR_INVALID with a message that names those in conflict.
 NODISCARD int router_check(const struct router *r, struct error *err);
 
@@ -77,7 +81,8 @@ static inline bool router_has_group(const struct router *r, enum router_group gr
 // Returns true if the router can tell its upstream routers how many muxes are behind it, as only a leaf with FRR can.
 bool router_can_weight(const struct router *r);
 
-// Writes comment lines on what the site needs of the router beyond this configuration.
+// Writes comment lines on what the site needs of the router beyond this configuration. They include the
+// border's packet filter, which neither FRR nor BIRD can apply, as rules for nftables.
 void router_write_advice(const struct router *r, char comment, FILE *out);
 
 bool router_has_family(const struct router *r, enum router_list list, bool is_v4);

@@ -1,6 +1,7 @@
 // anantactl router config: prints a router's configuration. It asks no manager, since nodes may need the routers to
 // reach one.
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/io/os/scoped.h"
 #include "common/model/typed_addr.h"
@@ -8,6 +9,9 @@
 #include "manager/clients/cli/routers/frr_text.h"
 #include "manager/clients/cli/routers/password_options.h"
 #include "manager/clients/cli/shell/command.h"
+#include "manager/clients/cli/shell/context.h"
+
+#define ISSUER_DIR CONTEXT_MACHINE_DIR "/issuer"
 
 static int read_number(const struct options *o, const char *name, uint32_t least, uint32_t most, uint32_t *value,
                        struct error *err)
@@ -42,6 +46,8 @@ static int read_lists(const struct options *o, struct router *r, struct error *e
 		if (text != nullptr && router_add_prefixes(r, list, text, err) != 0)
 			return error_prefix(err, "%s: ", lists[list]);
 	}
+	if (options_has(o, "--outside") && router_add_outside(r, options_get(o, "--outside"), err) != 0)
+		return error_prefix(err, "--outside: ");
 	return 0;
 }
 
@@ -61,6 +67,8 @@ static int read_router(const struct options *o, const char *software, struct rou
 		return error_set(err, ERR_INVALID, "give either --weights or --no-weights");
 	r->has_weights = options_has(o, "--weights") || (router_can_weight(r) && !options_has(o, "--no-weights"));
 	TRY(password_options_read(o, r->password, err));
+	if (r->password[0] == '\0' && !options_has(o, "--no-password") && access(ISSUER_DIR, X_OK) == 0)
+		TRY(bgp_password_read(ISSUER_DIR, r->password, err));
 	return router_check(r, err);
 }
 
@@ -122,6 +130,8 @@ const struct command router_commands[] = {
 	                 "accept exactly these routes, which muxes announce for networks.prefixes", .is_list = true),
 	          OPTION("--node-prefixes", "LIST", VALUE_TEXT,
 	                 "accept the nodes' own addresses inside these, for routed links", .is_list = true),
+	          OPTION("--outside", "LIST", VALUE_TEXT,
+	                 "its ports that lead to no mux or host, for the filter against forged packets", .is_list = true),
 	          OPTION("--mux-as", "N", VALUE_NUMBER, "refuse routes to VMs from this AS"),
 	          FLAG("--weights", "let the spines weight this leaf by its number of muxes (the default with frr)"),
 	          FLAG("--no-weights", "let the spines give this leaf the same share as any other"),

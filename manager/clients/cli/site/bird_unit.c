@@ -7,18 +7,14 @@
 #include "common/base/memory.h"
 #include "common/base/scope.h"
 #include "common/io/os/input_file.h"
-#include "common/model/routes/bird_sessions.h"
 #include "common/tls/credentials.h"
+#include "manager/clients/cli/doctor/local_bgp.h"
 #include "manager/clients/cli/site/system.h"
 
-// The paths are the defaults of "bgp" in a node's configuration.
 #define BIRD_PROGRAM "/usr/sbin/bird"
-#define BIRD_DIR "/etc/bird"
-#define BIRD_FILE BIRD_DIR "/ananta.conf"
-#define BIRD_SOCKET "/run/bird/bird.ctl"
 #define DROP_IN "ananta-site.conf"
 
-enum { BGP_PORT = 179, BFD_PORT = 3784, SAMPLE_BYTES_MAX = 1 << 16 };
+enum { BFD_PORT = 3784, SAMPLE_BYTES_MAX = 1 << 16 };
 
 // ---- is it free? ----
 
@@ -128,39 +124,4 @@ int bird_unit_give_back(enum join_role role, struct error *err)
 	if (!system_says(WORDS("systemctl", "is-enabled", "bird"), "enabled"))
 		return 0;
 	return system_run(WORDS("systemctl", "start", "--no-block", "bird"), err);
-}
-
-// ---- sessions ----
-
-static void query_bird(const char *command, struct bird_sessions *sessions)
-{
-	SCOPED_MEMORY char *answer = system_ask(WORDS("birdc", "-v", "-s", BIRD_SOCKET, command));
-	char *rest = answer;
-	(void)strsep(&rest, "\n"); // the greeting
-	for (const char *line; (line = strsep(&rest, "\n")) != nullptr;)
-		bird_sessions_take(sessions, line);
-}
-
-uint32_t bird_unit_count_sessions(struct error *why)
-{
-	char router[IP_ADDR_TEXT_BYTES];
-	char cause[ERROR_TEXT_BYTES];
-	struct bird_sessions sessions;
-	uint32_t n_up = 0;
-	bird_sessions_begin(&sessions);
-	query_bird("show protocols all", &sessions);
-	query_bird("show bfd sessions", &sessions);
-	*why = (struct error){};
-	if (sessions.n == 0)
-		error_set(why, ERR_UNAVAILABLE, "BIRD has no BGP session; see `systemctl status bird`");
-	for (const struct bgp_session *s = sessions.items; s < sessions.items + sessions.n; s++) {
-		ip_addr_format(&s->router, router);
-		n_up += s->is_up;
-		if (!s->is_up)
-			error_set(why, ERR_UNAVAILABLE, "the BGP session with %s does not come up: %s", router,
-			          bgp_session_explain(s, cause, sizeof cause));
-		else if (s->bfd == BFD_DOWN && why->code == 0)
-			error_set(why, ERR_UNAVAILABLE, "%s does not answer BFD, so failures take seconds to notice", router);
-	}
-	return n_up;
 }

@@ -17,6 +17,3 @@ NODISCARD int bird_unit_borrow(enum join_role role, struct error *err);
 // Stops BIRD, removes Ananta's drop-ins and file, and starts BIRD again if its unit is enabled. The call can be
 // repeated.
 NODISCARD int bird_unit_give_back(enum join_role role, struct error *err);
-
-// Returns the number of established sessions. *why describes one that is down, or that lacks its BFD.
-uint32_t bird_unit_count_sessions(struct error *why);

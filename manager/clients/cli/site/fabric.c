@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 
 #include "common/base/scope.h"
+#include "common/model/pools/addr_range.h"
 #include "common/model/value_text.h"
 #include "manager/audit/object_json.h"
 
@@ -31,6 +32,11 @@ static uint32_t count_sessions(const struct fabric *f)
 static bool is_neighbor(const struct optional_prefix *own, const struct ip_addr *addr)
 {
 	return own->is_set && ip_prefix_contains(&own->prefix, addr) && !ip_addr_equal(&own->prefix.addr, addr);
+}
+
+bool fabric_defers_bgp(const struct fabric *f)
+{
+	return f->as != 0 && f->password[0] == '\0' && !f->declines_password && f->n_uplinks == 1 && !is_unnumbered(f);
 }
 
 // ---- gateways ----
@@ -150,8 +156,10 @@ static int check_unnumbered(const struct fabric *f, struct error *err)
 		return error_set(err, ERR_INVALID, "--gateway: the gateway of an unnumbered link is its peer");
 	if (f->n_peers > 0 && f->n_peers != f->n_uplinks)
 		return error_set(err, ERR_INVALID, "--peer: name one router for each unnumbered link, or none");
-	if (f->n_peers == 0 && f->password[0] != '\0')
-		return error_set(err, ERR_INVALID, "--peer: a password signs the routers' link-local addresses, so name those");
+	if (f->n_peers == 0 && (f->password[0] != '\0' || f->awaits_password))
+		return error_set(err, ERR_INVALID,
+		                 "--peer: a password signs the routers' link-local addresses, so name those%s",
+		                 f->password[0] == '\0' ? ". If the routers lack the site's password, give --no-password" : "");
 	return 0;
 }
 
@@ -181,8 +189,27 @@ static int check_prefixes(const struct fabric *f, const struct site *s, struct e
 	return 0;
 }
 
+// A /31 has no network and no broadcast address. In IPv6, the first address of a subnet belongs to its routers.
+static int check_own_address(const char *option, const struct optional_prefix *own, struct error *err)
+{
+	const bool is_v4 = ip_addr_is_v4(&own->prefix.addr);
+	if (!own->is_set || own->prefix.bits >= (is_v4 ? 31 : 127))
+		return 0;
+	const struct addr_range subnet = addr_range_of_prefix(&own->prefix);
+	const bool is_first = ip_addr_equal(&own->prefix.addr, &subnet.first);
+	if (!is_first && (!is_v4 || !ip_addr_equal(&own->prefix.addr, &subnet.last)))
+		return 0;
+	return error_set(err, ERR_INVALID, "%s: %s is the subnet's %s address; give this machine's address in that subnet",
+	                 option, IP_PREFIX_TEXT(&own->prefix), is_first ? "own" : "broadcast");
+}
+
 int fabric_check(const struct fabric *f, const struct site *s, struct error *err)
 {
+	for (int is_ip6 = 0; f->n_uplinks > 0 && is_ip6 < 2; is_ip6++) {
+		TRY(check_own_address("--address", &f->addresses[is_ip6], err));
+		for (uint32_t i = 0; i < f->n_uplinks; i++)
+			TRY(check_own_address("--link-address", &f->link_addresses[i][is_ip6], err));
+	}
 	TRY(check_routers(f, s, "--peer", f->peers, f->n_peers, err));
 	TRY(check_routers(f, s, "--gateway", f->gateways, f->n_gateways, err));
 	TRY(check_sessions(f, err));
@@ -305,6 +332,33 @@ json_t *fabric_config(const struct fabric *f, enum join_role role)
 		                    json_pack("{s:s, s:o}", "interface", "ananta-routes", "prefixes",
 		                              object_json_of_prefixes(f->prefixes, f->n_prefixes)));
 	return config;
+}
+
+// Returns the password of the same router among `peers`, or else that of the first one.
+static const char *find_password(const json_t *peers, const json_t *peer)
+{
+	const char *key = json_object_get(peer, "address") != nullptr ? "address" : "interface";
+	const json_t *found = json_array_get(peers, 0);
+	for (size_t i = 0; i < json_array_size(peers); i++)
+		if (json_equal(json_object_get(json_array_get(peers, i), key), json_object_get(peer, key)))
+			found = json_array_get(peers, i);
+	return json_string_value(json_object_get(found, "password"));
+}
+
+bool fabric_keep_passwords(const struct fabric *f, const json_t *config, const char *site_password, json_t *fields)
+{
+	const json_t *present = json_object_get(json_object_get(config, "bgp"), "peers");
+	const json_t *peers = json_object_get(json_object_get(fields, "bgp"), "peers");
+	for (size_t i = 0; f->password[0] == '\0' && i < json_array_size(peers); i++) {
+		json_t *peer = json_array_get(peers, i);
+		const char *password = json_array_size(present) > 0 ? find_password(present, peer) : site_password;
+		if (password == nullptr || password[0] == '\0')
+			continue;
+		if (f->declines_password)
+			return true;
+		json_object_set_new(peer, "password", json_string(password));
+	}
+	return false;
 }
 
 json_t *fabric_make_bgp_summary(const struct fabric *f)

@@ -24,6 +24,8 @@ struct fabric {
 	uint32_t n_peer_as; // 1: all peers have the same
 	uint64_t peer_as[BGP_PEERS_MAX];
 	char password[BGP_PASSWORD_BYTES];
+	bool declines_password;
+	bool awaits_password; // the managers will send the site's password
 	struct communities communities;
 	uint64_t bfd_ms;
 	bool has_no_bfd;
@@ -44,6 +46,10 @@ static inline bool fabric_is_given(const struct fabric *f)
 	return f->n_uplinks > 0 || f->uses_xdp || fabric_has_bgp(f);
 }
 
+// Returns true if the machine needs BGP only after its enrolment, which may bring the password. A machine on routed
+// links needs BGP to reach the managers.
+bool fabric_defers_bgp(const struct fabric *f);
+
 // Returns the role whose configuration the fabric options change. A machine has one BIRD, so its mux comes before its
 // agent.
 static inline enum join_role fabric_role(unsigned roles)
@@ -57,6 +63,11 @@ NODISCARD int fabric_check(const struct fabric *f, const struct site *s, struct 
 
 // Returns the fields of the role's configuration that follow from the options. The options must have been checked.
 json_t *fabric_config(const struct fabric *f, enum join_role role);
+
+// Gives the peers in `fields` a password, unless the options name or decline one. A peer keeps the one that it has
+// in `config`, and a new peer follows the first one there. If `config` has no peers, they get the site's password.
+// Returns true if the options decline a password that `config` has.
+bool fabric_keep_passwords(const struct fabric *f, const json_t *config, const char *site_password, json_t *fields);
 
 // Returns the field "bgp" of that configuration without its passwords, or NULL if the options ask for no BGP.
 json_t *fabric_make_bgp_summary(const struct fabric *f);

@@ -99,8 +99,7 @@ static const struct {
 	{ "--uplink", "--address", add_uplink },  { "--link-address", "--uplink", add_link_address },
 	{ "--gateway", "--uplink", add_gateway }, { "--mtu", "--uplink", nullptr },
 	{ "--vlan", "--uplink", nullptr },        { "--peer", "--as", add_peer },
-	{ "--peer-as", "--as", add_peer_as },     { "--password", "--as", nullptr },
-	{ "--password-file", "--as", nullptr },   { "--communities", "--as", add_community },
+	{ "--peer-as", "--as", add_peer_as },     { "--communities", "--as", add_community },
 	{ "--bfd-ms", "--as", nullptr },          { "--prefixes", nullptr, add_prefix },
 };
 
@@ -135,6 +134,7 @@ int fabric_options_read(const struct options *o, struct fabric *f, struct error 
 	TRY(options_get_number(o, "--bfd-ms", 0, BFD_MOST_MS, &f->bfd_ms, err));
 	f->has_no_bfd = options_has(o, "--bfd-ms") && f->bfd_ms == 0;
 	f->uses_own_daemon = options_has(o, "--own-daemon");
+	f->declines_password = options_has(o, "--no-password");
 	f->uses_xdp = options_has(o, "--xdp");
 	return password_options_read(o, f->password, err);
 }

@@ -25,6 +25,7 @@
 #include "manager/clients/cli/site/pci_uplink.h"
 #include "manager/clients/cli/site/plan.h"
 #include "manager/clients/cli/site/system.h"
+#include "manager/config/bgp_password.h"
 
 #define RECORD_PATH SITE_DIR "/" SITE_RECORD
 
@@ -183,6 +184,8 @@ static int gather_authority(const struct site_request *r, struct site_facts *f, 
 		other++;
 	if (strcmp(f->kept_authority, SITE_AUTHORITY_DIR) == 0)
 		f->used_path = *other;
+	if (r->restore != nullptr)
+		TRY(bgp_password_read(f->kept_authority, f->kept_bgp_password, err));
 	if (keys_check_authority(f->kept_authority, err) != 0)
 		err->code = ERR_INVALID;
 	return err->code;
@@ -376,6 +379,8 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	f->used_path = find_used(site_common_paths);
 	f->has_authority = system_is_used(SITE_AUTHORITY_DIR "/ca.crt");
 	f->has_issuer = system_is_used(SITE_ISSUER_DIR "/ca.crt");
+	if (site_verb_sets_up(r->verb))
+		TRY(bgp_password_read(SITE_ISSUER_DIR, f->bgp_password, err));
 	f->has_rotation = f->is_pod || system_is_used(SITE_ROTATION_FILE);
 	f->has_operator = system_is_used(SITE_OPERATOR_DIR "/tls.crt");
 	f->has_context = context_read(SITE_DIR, &context, &damage) == 0 && context.tls[0] != '\0';

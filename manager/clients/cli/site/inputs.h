@@ -122,6 +122,8 @@ struct site_facts {
 	const char *kept_authority; // the directory of a CA that `init` takes over; NULL: none
 	bool lacks_kept_certificate; // that directory has only the key
 	bool has_issuer;
+	char bgp_password[BGP_PASSWORD_BYTES]; // the site's, as this machine has it
+	char kept_bgp_password[BGP_PASSWORD_BYTES]; // beside the CA that `init --restore` takes over
 	bool is_issuer_expired; // or not yet valid. It never outlasts the CA
 	struct error renewal_refusal; // why this machine cannot renew that issuer; code 0: it can
 	bool has_rotation;

@@ -8,6 +8,7 @@
 #include "manager/clients/cli/site/cluster.h"
 #include "manager/clients/cli/site/configs.h"
 #include "manager/clients/cli/site/keys.h"
+#include "manager/config/bgp_password.h"
 
 #define REQUEST_FILE "join.csr"
 #define KEY_FILE "join.key"
@@ -116,6 +117,7 @@ int membership_preview(const struct site *s, const struct site_facts *f, const s
 	TRY(enrol_preview(&e, &reply, err));
 	r->roles = certified | reply.roles;
 	r->n_managers = reply.n_managers;
+	r->fabric.awaits_password = reply.has_bgp_password && !r->fabric.declines_password;
 	memcpy(r->tenant, reply.tenant, sizeof r->tenant);
 	enrol_reply_fini(&reply);
 	return 0;
@@ -156,6 +158,8 @@ int membership_enrol(struct site *s, const struct site_facts *f, const struct in
 	s->roles &= ~s->pending | reply.roles;
 	if (!join_roles_have(s->roles, JOIN_MANAGER) && !f->roles[JOIN_GATEWAY].has_certificate)
 		s->roles &= ~(1u << JOIN_GATEWAY) | reply.roles; // without the issuer it cannot make its own gateway
+	if (reply.has_bgp_password && (s->bird_roles != 0 || join_roles_have(s->roles, JOIN_MANAGER)))
+		TRY(bgp_password_write(SITE_ISSUER_DIR, reply.bgp_password, err));
 	return write_reply(&reply, s->pending & reply.roles, requests.pairs, f->has_operator, err);
 }
 

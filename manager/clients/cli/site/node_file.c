@@ -11,6 +11,7 @@
 #include "common/tls/credentials.h"
 #include "manager/clients/cli/site/configs.h"
 #include "manager/clients/cli/site/system.h"
+#include "manager/config/bgp_password.h"
 
 enum { FILE_BYTES = 1 << 16, HOST_RESTART_S = 30 };
 
@@ -43,10 +44,11 @@ static void add_vip_probes(json_t *config)
 }
 
 // Adds the fabric options to the configuration. Returns true if the configuration did not have them already.
-static bool add_options(json_t *config, enum join_role role, const struct fabric *wanted)
+static bool add_options(json_t *config, enum join_role role, const struct fabric *wanted, const char *site_password)
 {
 	json_auto_t *fields = fabric_config(wanted, role);
-	const bool differs = !fabric_is_configured(config, fields);
+	const bool drops_password = fabric_keep_passwords(wanted, config, site_password, fields);
+	const bool differs = drops_password || !fabric_is_configured(config, fields);
 	json_object_update_recursive(config, fields);
 	add_router_id(config);
 	if (role == JOIN_AGENT && wanted->as != 0)
@@ -90,7 +92,7 @@ void node_file_inspect(const struct site *s, enum join_role role, const struct f
 		return;
 	const json_t *bgp = json_given(config, "bgp");
 	found->changes_daemon = bgp != nullptr && (json_given(bgp, "as") != nullptr) != (wanted->as != 0);
-	found->changes_config = add_options(config, role, wanted);
+	found->changes_config = add_options(config, role, wanted, f->bgp_password);
 	if (wanted->as != 0)
 		have_program_check(role, config, &found->refusal);
 }
@@ -99,11 +101,13 @@ int node_file_write(enum join_role role, json_t *fresh, bool keeps_edits, const 
                     struct error *err)
 {
 	char text[FILE_BYTES] = "";
+	char site_password[BGP_PASSWORD_BYTES];
 	const char *path = site_roles[role].config;
 	json_auto_t *config = fresh;
 	if (keeps_edits)
 		TRY(read_present(role, &config, err));
-	(void)add_options(config, role, wanted);
+	TRY(bgp_password_read(SITE_ISSUER_DIR, site_password, err));
+	(void)add_options(config, role, wanted, site_password);
 	const size_t n = json_dumpb(config, text, sizeof text - 2, JSON_INDENT(2));
 	if (n == 0 || n > sizeof text - 2)
 		return error_set(err, ERR_INVALID, "%s: its content cannot be written as JSON", path);

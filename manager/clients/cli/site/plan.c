@@ -218,6 +218,26 @@ static void plan_authority(const struct site_request *r, const struct site_facts
 		site_plan_warn(p, "without --authority the site gets a new CA, so %s", effect);
 }
 
+// A site that exists, or is restored, gets no new password, because its routers would not have it.
+static void plan_bgp_password(const struct site_request *r, const struct site_facts *f, struct site_plan *p)
+{
+	const char *given = r->fabric.password[0] != '\0' ? r->fabric.password : f->kept_bgp_password;
+	const bool is_new = f->site.stage != SITE_MEMBER && r->restore == nullptr && f->bgp_password[0] == '\0';
+	const bool runs_bird = r->fabric.as != 0 || (r->announces_by_bgp && !r->fabric.uses_own_daemon);
+	if (r->fabric.declines_password && f->site.stage != SITE_MEMBER && f->bgp_password[0] != '\0')
+		site_plan_add(p, STEP_BGP_PASSWORD, 0, "delete the BGP password of the earlier attempt");
+	else if (r->fabric.declines_password)
+		return;
+	else if (given[0] != '\0' && f->site.stage != SITE_MEMBER && strcmp(given, f->bgp_password) != 0)
+		site_plan_add(p, STEP_BGP_PASSWORD, 0,
+		              "keep the BGP password in " SITE_BGP_PASSWORD ", for the machines that join");
+	else if (is_new && runs_bird)
+		site_plan_add(p, STEP_BGP_PASSWORD, 0,
+		              "create a BGP password in " SITE_BGP_PASSWORD ", which the routers need too");
+	else if (given[0] != '\0' && r->fabric.as == 0 && strcmp(given, f->bgp_password) != 0)
+		site_plan_warn(p, "the password is ignored, because the site exists; see docs/reference/fabric.md");
+}
+
 static void plan_founder_files(const struct site_request *r, const struct site_facts *f, unsigned roles,
                                struct site_plan *p)
 {
@@ -226,6 +246,10 @@ static void plan_founder_files(const struct site_request *r, const struct site_f
 	if (f->has_issuer && !f->is_issuer_expired && r->authority != nullptr && f->site.stage == SITE_MEMBER &&
 	    r->restore == nullptr)
 		site_plan_warn(p, "--authority is ignored, because this site has its CA already");
+	if (strlen(r->ca_constraints) > strlen(NAME_CONSTRAINTS_PRIVATE) &&
+	    (f->has_issuer || (f->kept_authority != nullptr && !f->lacks_kept_certificate)))
+		site_plan_warn(p, "--ca-names is ignored, because the CA exists; `anantactl pki rotate --new-ca` takes it");
+	plan_bgp_password(r, f, p);
 	if (!f->has_issuer)
 		site_plan_add(p, STEP_ISSUER, 0, "create the issuer that renews certificates in " SITE_ISSUER_DIR);
 	SITE_EACH_ROLE (role, roles) {
@@ -285,7 +309,7 @@ static void plan_fabric(const struct site_facts *f, struct site_plan *p)
 }
 
 // The program first runs without a certificate and without prefixes, only to connect the machine to the fabric.
-static void plan_join_through_uplink(const struct site_facts *f, struct site_plan *p)
+static void plan_join_through_uplink(const struct site_request *r, const struct site_facts *f, struct site_plan *p)
 {
 	const unsigned roles = p->site.roles;
 	const struct site_role_info *info = &site_roles[fabric_role(roles)];
@@ -293,13 +317,16 @@ static void plan_join_through_uplink(const struct site_facts *f, struct site_pla
 		site_plan_add(p, STEP_STOP, roles, "stop the %s of the earlier attempt", info->name);
 	site_plan_add(p, STEP_CONFIG, roles, "write %s", info->config);
 	pci_uplink_plan(f, p);
-	plan_bird(f, p);
+	if (!fabric_defers_bgp(&r->fabric))
+		plan_bird(f, p);
 	site_plan_add(p, STEP_START, roles, "enable and start %s.service, since only the uplink leads to the managers",
 	              info->program);
 	site_plan_add(p, STEP_WAIT, roles, "wait until the uplink works");
 	site_plan_add(p, STEP_ENROL, roles, "create keys, and use the token to get certificates for: %s", info->name);
 	site_plan_add(p, STEP_STOP, roles, "stop %s.service", info->program);
 	site_plan_add(p, STEP_CONFIG, roles, "complete %s", info->config);
+	if (fabric_defers_bgp(&r->fabric))
+		plan_bird(f, p);
 	site_plan_add(p, STEP_START, roles, "start %s.service again", info->program);
 	site_plan_add(p, STEP_WAIT, roles, "wait until the %s serves", info->name);
 }
@@ -328,7 +355,7 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 	    p->site.bird_roles != f->site.bird_roles)
 		site_plan_add(p, STEP_CLAIM, 0, "record this machine's roles in " SITE_DIR "/" SITE_RECORD);
 	if (r->joins_through_uplink) {
-		plan_join_through_uplink(f, p);
+		plan_join_through_uplink(r, f, p);
 		return;
 	}
 	if (discards_manager && f->is_pod)

@@ -79,6 +79,11 @@ static int read_fabric(const struct options *o, struct site_request *r, struct e
 	if (announce != nullptr && way == nullptr)
 		return error_set(err, ERR_INVALID, "--announce: must be bgp or segment, got \"%.40s\"", announce);
 	r->announces_by_bgp = way != nullptr ? !way->value : fabric_has_bgp(&r->fabric);
+	const bool sets_site = r->verb == SITE_INIT && (r->announces_by_bgp || r->restore != nullptr);
+	if (r->fabric.password[0] != '\0' && r->fabric.as == 0 && !sets_site)
+		return error_set(err, ERR_INVALID, "%s: needs --as%s",
+		                 options_has(o, "--password") ? "--password" : "--password-file",
+		                 r->verb == SITE_INIT ? ", or --announce bgp" : "");
 	return 0;
 }
 

@@ -13,8 +13,8 @@
 #include "common/io/os/pod.h"
 #include "common/model/node_state.h"
 #include "common/model/value_text.h"
+#include "manager/clients/cli/doctor/local_bgp.h"
 #include "manager/clients/cli/shell/polling.h"
-#include "manager/clients/cli/site/bird_unit.h"
 #include "manager/clients/cli/site/cluster.h"
 #include "manager/clients/cli/site/system.h"
 
@@ -161,7 +161,7 @@ static int check_role(const struct site *s, enum join_role role, struct error *w
 		return error_set(why, ERR_UNAVAILABLE, "its unit does not start");
 	if (system_says(WORDS("systemctl", "show", "--property=StatusText", site_roles[role].program), "=refused"))
 		return error_set(why, ERR_DENIED, "the managers refuse it");
-	if (join_roles_have(s->bird_roles, role) && bird_unit_count_sessions(why) == 0)
+	if (join_roles_have(s->bird_roles, role) && local_bgp_count_sessions(why) == 0)
 		return why->code;
 	*why = (struct error){};
 	if (site_is_dedicated(s) && join_roles_have(s->pending, role))
@@ -201,8 +201,12 @@ int services_wait(const struct site *s, enum join_role role, uint32_t limit_ms, 
 	struct error why;
 	struct polling polling = polling_begin(100, 250, limit_ms);
 	const uint64_t n_before = count_restarts(site_roles[role].program);
-	while (check_role(s, role, &why) != 0)
-		if (count_restarts(site_roles[role].program) >= n_before + 2 || !polling_pause(&polling))
-			return explain_timeout(role, &why, err);
+	while (check_role(s, role, &why) != 0) {
+		if (count_restarts(site_roles[role].program) < n_before + 2 && polling_pause(&polling))
+			continue;
+		if (join_roles_have(s->bird_roles, role) && local_bgp_find_missing_password(err))
+			return err->code = ERR_TIMEOUT;
+		return explain_timeout(role, &why, err);
+	}
 	return 0;
 }

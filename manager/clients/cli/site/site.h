@@ -14,6 +14,7 @@
 #define SITE_ORIGIN "site.mac"
 #define SITE_AUTHORITY_DIR SITE_DIR "/authority"
 #define SITE_ISSUER_DIR SITE_DIR "/issuer"
+#define SITE_BGP_PASSWORD SITE_ISSUER_DIR "/bgp-password"
 #define SITE_OPERATOR_DIR SITE_DIR "/operator-tls"
 #define SITE_LOG_DIR "/var/log/ananta"
 #define SITE_AUDIT_FILE SITE_LOG_DIR "/audit.jsonl"

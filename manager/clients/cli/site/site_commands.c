@@ -6,12 +6,12 @@
 
 #include "common/base/scope.h"
 #include "common/model/value_text.h"
+#include "manager/clients/cli/doctor/local_bgp.h"
 #include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/routers/password_options.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/cli/shell/consent.h"
 #include "manager/clients/cli/shell/polling.h"
-#include "manager/clients/cli/site/bird_unit.h"
 #include "manager/clients/cli/site/facts.h"
 #include "manager/clients/cli/site/filters.h"
 #include "manager/clients/cli/site/rejoin.h"
@@ -39,7 +39,8 @@ static void print_bgp(const struct fabric *f, FILE *out)
 	if (f->uses_own_daemon)
 		fputs("\nbgp        by this machine's own routing daemon", out);
 	if (f->as != 0)
-		fprintf(out, "\nbgp        AS %u%s", (uint32_t)f->as, f->password[0] != '\0' ? ", with a password" : "");
+		fprintf(out, "\nbgp        AS %u%s", (uint32_t)f->as,
+		        f->password[0] != '\0' || f->awaits_password ? ", with a password" : "");
 	for (size_t i = 0; i < json_array_size(communities); i++)
 		fprintf(out, "%s %s", i == 0 ? ", communities" : "", json_string_value(json_array_get(communities, i)));
 	for (size_t i = 0; i < json_array_size(peers); i++) {
@@ -146,6 +147,12 @@ static void print_locators(void)
 	     "  anantactl settings set networks.locators=false");
 }
 
+static void print_bgp_password(void)
+{
+	puts("\nThe routers need the BGP password in " SITE_BGP_PASSWORD ". On a manager, `anantactl router config`\n"
+	     "prints their configuration with it. Machines get it when they join.");
+}
+
 static void print_outcome(const struct site_run *run)
 {
 	const enum site_verb verb = run->request->verb;
@@ -178,6 +185,8 @@ static void print_end(const struct site_run *run, const json_t *next)
 		printf("  %s\n", json_string_value(json_array_get(next, i)));
 	if (has_enabled_locators(run))
 		print_locators();
+	if (run->request->verb == SITE_INIT && run->facts->site.stage != SITE_MEMBER && system_is_used(SITE_BGP_PASSWORD))
+		print_bgp_password();
 	if (site_verb_sets_up(run->request->verb) && join_roles_have(run->site.roles, JOIN_GATEWAY))
 		print_console(&run->site);
 }
@@ -239,12 +248,14 @@ static void test_sessions(FILE *progress, json_t *report)
 	struct polling polling = polling_begin(100, 500, SESSIONS_MS);
 	uint32_t n_up;
 	do
-		n_up = bird_unit_count_sessions(&fault);
+		n_up = local_bgp_count_sessions(&fault);
 	while (fault.code != 0 && polling_pause(&polling));
 	fprintf(progress, "%u BGP session%s up\n", n_up, n_up == 1 ? " is" : "s are");
 	json_object_set_new(report, "bgp_sessions_up", json_integer(n_up));
-	if (fault.code != 0)
-		add_warning(report, fault.text);
+	if (fault.code == 0)
+		return;
+	(void)local_bgp_find_missing_password(&fault);
+	add_warning(report, fault.text);
 }
 
 // ---- running ----

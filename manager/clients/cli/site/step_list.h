@@ -3,13 +3,14 @@
 
 #include "manager/clients/cli/site/site.h"
 
-enum { SITE_STEPS_MAX = 36, SITE_WARNINGS_MAX = 20 };
+enum { SITE_STEPS_MAX = 37, SITE_WARNINGS_MAX = 20 };
 
 enum step_kind {
 	STEP_CLAIM,
 	STEP_ORIGIN,
 	STEP_DISCARD,
 	STEP_AUTHORITY,
+	STEP_BGP_PASSWORD,
 	STEP_ISSUER,
 	STEP_RENEW_AUTHORITY,
 	STEP_CERTIFICATE,

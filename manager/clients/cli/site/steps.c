@@ -24,10 +24,12 @@
 #include "manager/clients/cli/site/restore.h"
 #include "manager/clients/cli/site/services.h"
 #include "manager/clients/cli/site/system.h"
+#include "manager/config/bgp_password.h"
 #include "manager/config/config.h"
 #include "manager/core/machines/lost_server.h"
 
 enum { DAY_S = 86400, GRACE_DAYS = 366 }; // a machine may be off for so long, and still renew its certificates
+constexpr size_t PASSWORD_DIGITS = 24; // 96 bits. Some routers take no more than 25 characters
 
 static int save_record(struct site_run *run, enum site_stage stage, struct error *err)
 {
@@ -63,6 +65,27 @@ static int make_authority(const struct site_run *run, struct error *err)
 	memcpy(constraints, run->request->ca_constraints, sizeof constraints);
 	TRY(keys_allow_subnets(&run->site, constraints, err));
 	return keys_create_authority(run->facts->kept_authority, constraints, err);
+}
+
+// The copy beside the CA goes wherever the operator keeps that directory, and comes back with `init --restore`.
+static int make_bgp_password(const struct site_run *run, struct error *err)
+{
+	struct token_text drawn;
+	const struct fabric *f = &run->request->fabric;
+	const char *given = f->password[0] != '\0' ? f->password : run->facts->kept_bgp_password;
+	if (f->declines_password)
+		return system_remove_all(WORDS(SITE_AUTHORITY_DIR "/" BGP_PASSWORD_FILE, SITE_BGP_PASSWORD), err);
+	TRY(token_text_draw(&drawn, err));
+	drawn.secret[PASSWORD_DIGITS] = '\0';
+	const char *password = given[0] != '\0' ? given : drawn.secret;
+	TRY(bgp_password_write(SITE_AUTHORITY_DIR, password, err));
+	return bgp_password_write(SITE_ISSUER_DIR, password, err);
+}
+
+// Returns true while a node runs without BGP, only to reach the managers.
+static bool is_bgp_deferred(const struct site_run *run, enum join_role role)
+{
+	return join_roles_have(run->site.pending, role) && fabric_defers_bgp(&run->request->fabric);
 }
 
 // A restored site goes on with the next number, so that an old manager that comes back sees that it was replaced.
@@ -124,6 +147,8 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 		return context_write_json(SITE_DIR, file, config, err);
 	if (join_roles_have(run->site.pending, role))
 		fabric.n_prefixes = 0; // they may yet turn out to be another host's
+	if (is_bgp_deferred(run, role))
+		fabric.as = 0;
 	pci_uplink_configure(&run->facts->fabric.pci, config);
 	return node_file_write(role, config, site_keeps_edits(run->facts, role), &fabric, err);
 }
@@ -155,6 +180,14 @@ static int start_role(struct site_run *run, enum join_role role, struct error *e
 		TRY(services_enable(run->site.roles, err));
 	run->are_units_enabled = true;
 	return services_start(role, err);
+}
+
+static int await_role(const struct site_run *run, enum join_role role, struct error *err)
+{
+	struct site site = run->site;
+	if (is_bgp_deferred(run, role))
+		site.bird_roles = 0;
+	return services_wait(&site, role, run->wait_ms, err);
 }
 
 static int stop_role(struct site_run *run, enum join_role role, struct error *err)
@@ -431,6 +464,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_ORIGIN: return origin_write(run->site.interface, err);
 	case STEP_DISCARD: return discard_manager(run, err);
 	case STEP_AUTHORITY: return make_authority(run, err);
+	case STEP_BGP_PASSWORD: return make_bgp_password(run, err);
 	case STEP_ISSUER: return keys_create_issuer(run->facts->kept_authority, err);
 	case STEP_RENEW_AUTHORITY: return keys_renew_authority(run->request->authority, &run->warning, err);
 	case STEP_CERTIFICATE: return issue_certificate(run, role, err);
@@ -441,7 +475,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_ROTATION: return write_rotation(err);
 	case STEP_CONTEXT: return make_operator(run, err);
 	case STEP_START: return start_role(run, role, err);
-	case STEP_WAIT: return services_wait(&run->site, role, run->wait_ms, err);
+	case STEP_WAIT: return await_role(run, role, err);
 	case STEP_SETTINGS: return make_settings(run, err);
 	case STEP_RESTORE:
 		TRY(restore_site(&run->site, run->request, &run->warning, err));

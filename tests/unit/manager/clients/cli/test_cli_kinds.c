@@ -70,7 +70,7 @@ static const char *const lines[] = {
 
 static bool is_of_kind(const struct parameter *p, const struct kind *k)
 {
-	for (int i = 0; i < 2 && k->endings[i] != NULL; i++)
+	for (int i = 0; p->placeholder != nullptr && i < 2 && k->endings[i] != NULL; i++)
 		if (strlen(p->name) > strlen(k->endings[i]) &&
 		    strcmp(p->name + strlen(p->name) - strlen(k->endings[i]), k->endings[i]) == 0)
 			return true;

@@ -5,6 +5,8 @@
 #include <sys/wait.h>
 #include <time.h>
 
+#include "common/base/scope.h"
+#include "common/tls/name_constraints.h"
 #include "common/io/os/clock.h"
 #include "common/tls/session.h"
 #include "manager/clients/cli/site/enrol.h"
@@ -255,6 +257,74 @@ START_TEST(the_issuer_stays_unless_the_configuration_shares_it)
 	ALLOWED(join(machine(4, 0)));
 	ck_assert(reply.roles == (MUX | AGENT) && reply.issuer_key == NULL);
 	end();
+}
+END_TEST
+
+START_TEST(a_token_admits_managers_by_default_only_while_a_small_site_lacks_them)
+{
+	begin();
+	CHECK_RUN("ctl token create", 0, "as manager,mux,agent until");
+	CHECK_RUN("ctl token create --prefixes 10.1.0.0/16", 0, "as mux,agent until");
+	CHECK_RUN("ctl settings set networks.locators=true && ctl token create", 0, "as mux,agent until");
+	CHECK_RUN("ctl settings set networks.locators=false", 0, "");
+	grow_to_three();
+	CHECK_RUN("ctl token create", 0, "as mux,agent until");
+	CHECK_RUN("ctl token create --roles manager", 0, "as manager until");
+	end();
+}
+END_TEST
+
+START_TEST(only_the_sites_own_nodes_and_managers_get_the_bgp_password)
+{
+	begin();
+	create_token("--uses 9 --roles manager,agent,gateway");
+	ALLOWED(join(machine(3, AGENT)));
+	ck_assert(!reply.has_bgp_password);
+	CHECK_RUN("echo very-secret >$DIR/ca1/issuer/bgp-password", 0, "");
+	ALLOWED(preview(machine(4, AGENT)));
+	ck_assert(reply.has_bgp_password && reply.bgp_password[0] == '\0');
+	ALLOWED(join(machine(4, AGENT)));
+	ck_assert_str_eq(reply.bgp_password, "very-secret");
+	ALLOWED(join(machine(2, MANAGER)));
+	ck_assert_str_eq(reply.bgp_password, "very-secret");
+	struct enrolment gateway = machine(5, 1u << JOIN_GATEWAY);
+	gateway.machine.gateway_port = 8443;
+	gateway.requests[JOIN_GATEWAY] = keys.certificate;
+	ALLOWED(join(gateway));
+	ck_assert(!reply.has_bgp_password && reply.bgp_password[0] == '\0');
+	CHECK_RUN("ctl grant set tenant/prod --prefixes 10.0.0.6/32", 0, "");
+	create_token("--tenant prod");
+	struct enrolment of_tenant = machine(6, AGENT);
+	text_copy(of_tenant.machine.name, sizeof of_tenant.machine.name, "prod.s6");
+	ALLOWED(join(of_tenant));
+	ck_assert(!reply.has_bgp_password && reply.bgp_password[0] == '\0');
+	CHECK_RUN("grep -rl very-secret $DIR --exclude bgp-password", 1, "");
+	create_token("");
+	CHECK_RUN(": >$DIR/ca1/issuer/bgp-password", 0, "");
+	REFUSED(join(machine(7, AGENT)), ERR_CONFLICT, "cannot read the BGP password");
+	end();
+}
+END_TEST
+
+START_TEST(a_gateway_outside_the_cas_names_joins_without_them)
+{
+	struct certificate c;
+	struct pki_pair ca;
+	struct pki_pair issuer;
+	SCOPED_MEMORY char *chain = nullptr;
+	const struct pki_validity validity = { 1, 2 };
+	const struct identity who = { IDENTITY_GATEWAY, "gw" };
+	ALLOWED(pki_make_request(&keys, &err));
+	ALLOWED(pki_create_authority("ca", NAME_CONSTRAINTS_PRIVATE, &validity, &ca, &err));
+	ALLOWED(pki_create_intermediate(&ca, "issuer", &validity, &issuer, &err));
+	ALLOWED(pki_sign_server_request(&issuer, &who, "10.0.0.9,2001:db8::9", keys.certificate, &validity, &chain, &err));
+	ALLOWED(certificate_parse(chain, &c, &err));
+	ck_assert_int_eq(c.identity.role, IDENTITY_GATEWAY);
+	setenv("CHAIN", chain, 1);
+	CHECK_RUN("echo \"$CHAIN\" | openssl x509 -noout -ext subjectAltName", 0, "/gw, IP Address:10.0.0.9\n");
+	pki_pair_fini(&issuer);
+	pki_pair_fini(&ca);
+	pki_pair_fini(&keys);
 }
 END_TEST
 
@@ -666,6 +736,9 @@ SUITE_MAIN("cluster_join", the_successor_of_a_lost_server_takes_its_place_in_the
            the_secret_goes_only_to_a_pinned_manager_that_has_tokens, a_newcomer_can_do_nothing_else_and_is_bounded,
            uses_are_exact_and_joins_go_on_when_the_first_manager_is_lost,
            the_second_manager_votes_only_together_with_the_third,
-           the_standby_takes_over_and_a_node_without_state_finds_it, the_standby_can_go_on_alone,
-           the_issuer_stays_unless_the_configuration_shares_it, a_standby_that_has_lost_its_data_says_so_and_stops,
-           a_machine_adds_a_role_leaves_and_joins_again, a_site_that_was_off_for_weeks_renews_its_certificates)
+           a_token_admits_managers_by_default_only_while_a_small_site_lacks_them,
+           only_the_sites_own_nodes_and_managers_get_the_bgp_password,
+           a_gateway_outside_the_cas_names_joins_without_them, the_standby_takes_over_and_a_node_without_state_finds_it,
+           the_standby_can_go_on_alone, the_issuer_stays_unless_the_configuration_shares_it,
+           a_standby_that_has_lost_its_data_says_so_and_stops, a_machine_adds_a_role_leaves_and_joins_again,
+           a_site_that_was_off_for_weeks_renews_its_certificates)

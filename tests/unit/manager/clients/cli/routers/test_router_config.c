@@ -189,7 +189,38 @@ START_TEST(lists_fill_to_their_limits)
 }
 END_TEST
 
-SUITE_MAIN("router-config", a_peer_is_a_range_an_address_or_an_interface,
+START_TEST(the_border_drops_forged_sources_and_private_networks)
+{
+	make_lone_router();
+	ck_assert(text_has(router_write_frr, "in --outside"));
+	ck_assert_int_eq(router_add_outside(&router, "eth1,eth2", &err), 0);
+	ck_assert_int_eq(router_add_prefixes(&router, ROUTER_NETWORKS, "fd00:a::/40", &err), 0);
+	ck_assert(text_has(router_write_frr, "\n! nft define outside = { \"eth1\", \"eth2\" }\n"));
+	ck_assert(text_has(router_write_frr, "iifname $outside ip saddr 10.0.0.0/24 counter drop\n"));
+	ck_assert(text_has(router_write_bird, "iifname $outside ip6 saddr fd00:a::/40 counter drop\n"));
+	ck_assert(text_has(router_write_bird, "iifname $outside ip6 daddr fd00:a::/40 counter drop\n"));
+	router.groups[ROUTER_NODES].n = router.lists[ROUTER_VIPS].n = 0; // a spine
+	ck_assert_int_eq(router_add_peers(&router, ROUTER_DOWNSTREAM, "swp1", &err), 0);
+	assert_refused(router_check(&router, &err), "--node-prefixes");
+	ck_assert_int_eq(router_add_prefixes(&router, ROUTER_NODE_ADDRESSES, "10.0.1.0/24", &err), 0);
+	ck_assert(text_has(router_write_frr, "ip saddr 10.0.1.0/24 counter drop\n"));
+	assert_refused(router_add_outside(&router, "swp1", &err), "twice");
+	assert_refused(router_add_outside(&router, "10.0.0.1", &err), "interfaces");
+}
+END_TEST
+
+START_TEST(a_pools_range_stands_for_its_prefix)
+{
+	make_lone_router();
+	ck_assert_int_eq(
+		router_add_prefixes(&router, ROUTER_VIPS, "192.0.2.64-192.0.2.127,198.51.100.1 - 198.51.100.254", &err), 0);
+	ck_assert(text_has(router_write_bird, "192.0.2.64/26+, 198.51.100.0/24+]"));
+	assert_refused(router_add_prefixes(&router, ROUTER_VIPS, "192.0.2.10-192.0.2.19", &err), "192.0.2.0/27");
+}
+END_TEST
+
+SUITE_MAIN("router-config", the_border_drops_forged_sources_and_private_networks, a_pools_range_stands_for_its_prefix,
+           a_peer_is_a_range_an_address_or_an_interface,
            only_a_router_without_upstream_routers_originates_a_default_route,
            frr_keeps_the_routes_of_all_peers_so_that_a_drain_lowers_them_at_once,
            a_family_without_prefixes_accepts_no_route, bfd_can_be_left_out, a_wrong_peer_is_refused_with_the_reason,

@@ -1,4 +1,6 @@
 // From the options for a fabric to a plan and a configuration.
+#include <stdcountof.h>
+
 #include "common/bgp/bgp_config.h"
 #include "manager/clients/cli/shell/dispatch.h"
 #include "manager/clients/cli/site/bird_unit.h"
@@ -392,9 +394,94 @@ START_TEST(the_plan_has_the_peers_and_their_as_numbers_but_no_password)
 }
 END_TEST
 
-SUITE_MAIN("fabric", the_plan_has_the_peers_and_their_as_numbers_but_no_password,
-           xdp_is_only_for_a_mux_with_one_plain_link, the_programs_accept_each_form_with_any_further_options,
-           options_that_cannot_work_are_refused_by_name,
+static bool plans_password(const char *line)
+{
+	ck_assert_msg(make_plan(SITE_INIT, line) == 0, "%s: %s", line, err.text);
+	for (uint32_t i = 0; i < plan.n_steps; i++)
+		if (plan.steps[i].kind == STEP_BGP_PASSWORD)
+			return true;
+	return false;
+}
+
+START_TEST(only_a_new_site_with_bgp_gets_a_password)
+{
+	begin();
+	ck_assert(!plans_password("--roles manager"));
+	ck_assert(!plans_password("--roles manager --announce bgp --no-password"));
+	ck_assert(plans_password("--as 1 --peer 192.168.0.1 --peer-as 2"));
+	ck_assert_uint_lt(position(STEP_BGP_PASSWORD), position(STEP_CONFIG));
+	ck_assert(plans_password("--roles manager --announce bgp --password own"));
+	ck_assert(plans_password("--roles manager --announce bgp"));
+	request.restore = "site.ananta";
+	ck_assert_int_eq(site_plan_make(&request, &facts, &plan, &err), 0);
+	ck_assert_uint_eq(position(STEP_AUTHORITY) + 1, position(STEP_ISSUER));
+	text_copy(facts.kept_bgp_password, sizeof facts.kept_bgp_password, "kept");
+	ck_assert_int_eq(site_plan_make(&request, &facts, &plan, &err), 0);
+	ck_assert_uint_eq(position(STEP_BGP_PASSWORD) + 1, position(STEP_ISSUER));
+	facts.kept_bgp_password[0] = '\0';
+	facts.site = plan.site;
+	facts.site.stage = SITE_MEMBER;
+	ck_assert(!plans_password("--roles manager --announce bgp"));
+}
+END_TEST
+
+START_TEST(a_node_in_a_subnet_starts_bgp_only_when_it_can_have_the_password)
+{
+	static const char *const lines[] = { SEGMENT, SEGMENT "--password x", SEGMENT "--no-password", NUMBERED };
+	for (size_t i = 0; i < countof(lines); i++) {
+		begin();
+		must_plan(lines[i]);
+		request.joins_through_uplink = true;
+		ck_assert_int_eq(site_plan_make(&request, &facts, &plan, &err), 0);
+		ck_assert_int_eq(position(STEP_ENROL) < position(STEP_BORROW_BIRD), i == 0);
+	}
+	must_plan(UNNUMBERED);
+	request.fabric.awaits_password = true;
+	ck_assert_int_eq(site_plan_make(&request, &facts, &plan, &err), ERR_INVALID);
+}
+END_TEST
+
+START_TEST(a_session_loses_its_password_only_if_the_options_say_so)
+{
+	static const char *const cases[][4] = {
+		// the options, the present peers, and the passwords of the two peers afterwards
+		{ SEGMENT, "[]", "site", "site" },
+		{ SEGMENT, "[{\"address\": \"10.0.1.1\"}]", nullptr, nullptr },
+		{ SEGMENT, "[{\"password\": \"a\"}, {\"address\": \"10.0.1.1\", \"password\": \"b\"}]", "b", "a" },
+		{ SEGMENT "--password new", "[{\"password\": \"a\"}]", "new", "new" },
+		{ SEGMENT "--no-password", "[{\"password\": \"a\"}]", nullptr, nullptr },
+	};
+	for (size_t i = 0; i < countof(cases); i++) {
+		begin();
+		must_plan(cases[i][0]);
+		json_auto_t *config = json_pack("{s:{s:o}}", "bgp", "peers", json_loads(cases[i][1], 0, nullptr));
+		json_auto_t *fields = fabric_config(&request.fabric, JOIN_AGENT);
+		ck_assert_int_eq(fabric_keep_passwords(&request.fabric, config, "site", fields),
+		                 request.fabric.declines_password);
+		const json_t *peers = json_object_get(json_object_get(fields, "bgp"), "peers");
+		for (size_t k = 0; k < 2; k++)
+			ck_assert_pstr_eq(json_string_value(json_object_get(json_array_get(peers, k), "password")),
+			                  cases[i][2 + k]);
+	}
+}
+END_TEST
+
+START_TEST(an_uplink_cannot_have_its_subnets_own_address)
+{
+	begin();
+	must_refuse(SEGMENT "--address 10.0.1.0/24", "--address: 10.0.1.0/24 is the subnet's own");
+	must_refuse(SEGMENT "--address 10.0.1.255/24", "broadcast");
+	must_refuse(SEGMENT "--address 10.0.1.31/24,2001:db8::/64", "2001:db8::/64 is the subnet's own");
+	must_refuse(UNNUMBERED "--link-address 10.21.0.0/30,10.22.0.1/30", "--link-address: 10.21.0.0/30");
+	must_plan(NIC "--address 10.0.1.0/31");
+}
+END_TEST
+
+SUITE_MAIN("fabric", only_a_new_site_with_bgp_gets_a_password,
+           a_node_in_a_subnet_starts_bgp_only_when_it_can_have_the_password,
+           a_session_loses_its_password_only_if_the_options_say_so, an_uplink_cannot_have_its_subnets_own_address,
+           the_plan_has_the_peers_and_their_as_numbers_but_no_password, xdp_is_only_for_a_mux_with_one_plain_link,
+           the_programs_accept_each_form_with_any_further_options, options_that_cannot_work_are_refused_by_name,
            a_pci_address_becomes_a_device_that_is_taken_before_the_start_and_returned_after_the_stop,
            a_pci_address_is_refused_if_something_is_missing_or_the_nic_carries_a_login, sixteen_peers_fit,
            unnumbered_links_need_no_peers, an_advertised_address_protects_a_nic_only_if_the_operator_needs_it,
