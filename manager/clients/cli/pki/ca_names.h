@@ -1,6 +1,7 @@
 // The option that names the addresses and domains for which a new CA is valid.
 #pragma once
 
+#include "common/base/text.h"
 #include "common/tls/name_constraints.h"
 #include "manager/clients/cli/shell/options.h"
 
