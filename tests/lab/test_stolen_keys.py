@@ -168,7 +168,11 @@ class StolenKeys(Expelling):
         first, second = self.make_site(2)
         issue = ("pki", "issue", "gateway/further", "--authority", "/etc/ananta/authority", "--address")
         self.assertIn("--ca-names", first.anantactl(*issue, "lb.example.com", check=False).stderr)
-        first.anantactl("gateway", "set", "server2", "--url", "https://console.example.net:8443")
+        nameless = first.ask("pki", "issue", "gateway/server2", "--authority", "/etc/ananta/authority")["dir"]  # as outside the CA's subnets
+        for name in ("tls.key", "tls.crt"):
+            second.write(f"/etc/ananta/gateway-tls/{name}", first.run("cat", f"{nameless}/{name}").stdout)
+        second.systemctl("restart", "ananta-gateway")
+        first.anantactl("gateway", "set", "server1", "--url", "https://console.example.net:8443")
         first.anantactl("pki", "rotate", "--new-ca", "--ca-names", "lb.example.com", "--yes")
         first.anantactl(*issue, "lb.example.com,console.example.net,192.0.2.99")
         self.assertIn("not valid for mail.example.org", first.anantactl(*issue, "mail.example.org", check=False).stderr)
