@@ -7,6 +7,7 @@
 #include "common/model/value_text.h"
 #include "common/tls/pki.h"
 #include "common/tls/token_text.h"
+#include "manager/config/bgp_password.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -49,6 +50,24 @@ static int check_grantable(const struct server *s, uint32_t roles, struct error 
 	                 (unsigned long long)s->config.id);
 }
 
+// Returns true if `init` has set the site up for BGP, and its muxes do not share the managers' servers.
+static bool is_cloud(const struct store *store)
+{
+	for (uint32_t i = 0; i < store->muxes.n; i++)
+		if (store_mux(store, i)->is_shared)
+			return false;
+	return store->settings.has_locators;
+}
+
+// A token that names no roles admits a manager only where whole servers join a site that still lacks managers.
+static uint32_t choose_default_roles(const struct server *s, const struct token *t)
+{
+	const struct store *store = &s->machine.state.store;
+	const bool lacks_managers = store->managers.n < JOIN_MANAGERS_WANTED && !is_cloud(store);
+	const bool admits_manager = t->replaces[0] != '\0' || (lacks_managers && t->n_prefixes == 0);
+	return admits_manager ? grantable_roles(s) : JOIN_USUAL_ROLES & ~(1u << JOIN_MANAGER);
+}
+
 // A join token expires no later than the access token that creates it.
 static void bind_to_caller(const struct peer *p, struct token *t)
 {
@@ -69,7 +88,7 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 		TRY(check_issuer(p->server, err));
 		TRY(check_grantable(p->server, c->token->roles, err));
 		if (c->token->roles == 0)
-			c->token->roles = grantable_roles(p->server);
+			c->token->roles = choose_default_roles(p->server, c->token);
 		if (!credentials_find_root(p->server->credentials, root))
 			return error_set(err, ERR_CONFLICT, "the leader's certificate is not valid by its own ca.crt");
 		text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);
@@ -204,6 +223,22 @@ int application_list_managers(const struct store *store, struct join_reply *repl
 	return 0;
 }
 
+// A tenant's machines and a gateway have no BGP sessions. A preview leaves no audit record, so it gets no secret.
+static int add_bgp_password(const struct server *s, struct application *a, struct error *err)
+{
+	struct join_reply *reply = &a->reply.join_reply;
+	if (a->join.tenant[0] != '\0' || (a->join.roles & JOIN_USUAL_ROLES) == 0)
+		return 0;
+	if (bgp_password_read(s->config.issuer.dir, reply->bgp_password, err) != 0) {
+		err->code = ERR_CONFLICT;
+		return error_prefix(err, "manager %llu cannot read ", (unsigned long long)s->config.id);
+	}
+	reply->has_bgp_password = reply->bgp_password[0] != '\0';
+	if (a->request.join_request.is_preview)
+		explicit_bzero(reply->bgp_password, sizeof reply->bgp_password);
+	return 0;
+}
+
 int application_prepare(struct server *s, struct application *a, const struct certificate *shown, struct error *err)
 {
 	const struct store *store = &s->machine.state.store;
@@ -218,6 +253,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 		TRY(rehearse_join(s, a, err));
 		TRY(check_grantable(s, a->join.roles, err));
 	}
+	TRY(add_bgp_password(s, a, err));
 	reply->schema = store->schema;
 	if (a->request.join_request.is_preview)
 		return application_list_managers(store, reply, err);

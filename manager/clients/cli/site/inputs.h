@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/pools/pool.h"
+#include "common/tls/name_constraints.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/doctor/network.h"
 #include "manager/clients/cli/site/fabric.h"
@@ -25,6 +26,7 @@ struct site_request {
 	uint32_t n_ranges;
 	struct addr_range ranges[LIMIT_POOL_RANGES]; // of the pool
 	const char *authority; // the directory of a CA that exists
+	char ca_constraints[NAME_CONSTRAINTS_BYTES]; // of a new CA, without the machine's own subnets
 	const char *restore; // the file of a backup
 	struct backup_facts backup;
 	enum old_certificates old_certificates;
@@ -120,6 +122,8 @@ struct site_facts {
 	const char *kept_authority; // the directory of a CA that `init` takes over; NULL: none
 	bool lacks_kept_certificate; // that directory has only the key
 	bool has_issuer;
+	char bgp_password[BGP_PASSWORD_BYTES]; // the site's, as this machine has it
+	char kept_bgp_password[BGP_PASSWORD_BYTES]; // beside the CA that `init --restore` takes over
 	bool is_issuer_expired; // or not yet valid. It never outlasts the CA
 	struct error renewal_refusal; // why this machine cannot renew that issuer; code 0: it can
 	bool has_rotation;

@@ -9,6 +9,7 @@
 #include "common/model/fields.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/site/fabric_options.h"
 #include "manager/clients/rpc/manager_names.h"
 
@@ -78,6 +79,11 @@ static int read_fabric(const struct options *o, struct site_request *r, struct e
 	if (announce != nullptr && way == nullptr)
 		return error_set(err, ERR_INVALID, "--announce: must be bgp or segment, got \"%.40s\"", announce);
 	r->announces_by_bgp = way != nullptr ? !way->value : fabric_has_bgp(&r->fabric);
+	const bool sets_site = r->verb == SITE_INIT && (r->announces_by_bgp || r->restore != nullptr);
+	if (r->fabric.password[0] != '\0' && r->fabric.as == 0 && !sets_site)
+		return error_set(err, ERR_INVALID, "%s: needs --as%s",
+		                 options_has(o, "--password") ? "--password" : "--password-file",
+		                 r->verb == SITE_INIT ? ", or --announce bgp" : "");
 	return 0;
 }
 
@@ -98,6 +104,7 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 		return error_prefix(err, "--port: ");
 	if (r->restore != nullptr && read_backup(r, err) != 0)
 		return error_prefix(err, "--restore: ");
+	TRY(ca_names_read(o, r->ca_constraints, err));
 	if (old_certificates_read(o, &r->old_certificates, err) != 0)
 		return ERR_INVALID;
 	const bool keeps_ca = r->authority != nullptr || access(SITE_AUTHORITY_DIR "/ca.key", F_OK) == 0;

@@ -6,11 +6,12 @@
 
 #include "common/base/scope.h"
 #include "common/model/value_text.h"
+#include "manager/clients/cli/doctor/local_bgp.h"
+#include "manager/clients/cli/pki/ca_names.h"
 #include "manager/clients/cli/routers/password_options.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/cli/shell/consent.h"
 #include "manager/clients/cli/shell/polling.h"
-#include "manager/clients/cli/site/bird_unit.h"
 #include "manager/clients/cli/site/facts.h"
 #include "manager/clients/cli/site/filters.h"
 #include "manager/clients/cli/site/rejoin.h"
@@ -38,7 +39,8 @@ static void print_bgp(const struct fabric *f, FILE *out)
 	if (f->uses_own_daemon)
 		fputs("\nbgp        by this machine's own routing daemon", out);
 	if (f->as != 0)
-		fprintf(out, "\nbgp        AS %u%s", (uint32_t)f->as, f->password[0] != '\0' ? ", with a password" : "");
+		fprintf(out, "\nbgp        AS %u%s", (uint32_t)f->as,
+		        f->password[0] != '\0' || f->awaits_password ? ", with a password" : "");
 	for (size_t i = 0; i < json_array_size(communities); i++)
 		fprintf(out, "%s %s", i == 0 ? ", communities" : "", json_string_value(json_array_get(communities, i)));
 	for (size_t i = 0; i < json_array_size(peers); i++) {
@@ -106,7 +108,10 @@ static void list_next(const struct site_run *run, json_t *next)
 		return;
 	}
 	if (s->is_founder && run->request->announces_by_bgp && !join_roles_have(s->roles, JOIN_MUX)) {
-		json_array_append_new(next, json_string("anantactl token create --uses MACHINES --prefixes ADDRESSES-OF-VMS"));
+		json_array_append_new(next, json_string("anantactl token create --roles manager --uses 2"));
+		json_array_append_new(next, json_string("anantactl token create --roles mux --uses MUXES"));
+		json_array_append_new(
+			next, json_string("anantactl token create --roles agent --uses HOSTS --prefixes ADDRESSES-OF-VMS"));
 		return;
 	}
 	if (join_roles_have(s->roles, JOIN_AGENT))
@@ -142,6 +147,12 @@ static void print_locators(void)
 	     "  anantactl settings set networks.locators=false");
 }
 
+static void print_bgp_password(void)
+{
+	puts("\nThe routers need the BGP password in " SITE_BGP_PASSWORD ". On a manager, `anantactl router config`\n"
+	     "prints their configuration with it. Machines get it when they join.");
+}
+
 static void print_outcome(const struct site_run *run)
 {
 	const enum site_verb verb = run->request->verb;
@@ -174,6 +185,8 @@ static void print_end(const struct site_run *run, const json_t *next)
 		printf("  %s\n", json_string_value(json_array_get(next, i)));
 	if (has_enabled_locators(run))
 		print_locators();
+	if (run->request->verb == SITE_INIT && run->facts->site.stage != SITE_MEMBER && system_is_used(SITE_BGP_PASSWORD))
+		print_bgp_password();
 	if (site_verb_sets_up(run->request->verb) && join_roles_have(run->site.roles, JOIN_GATEWAY))
 		print_console(&run->site);
 }
@@ -186,6 +199,22 @@ static void warn_if_context_is_hidden(json_t *report)
 		add_warning(report, "ANANTA_MANAGERS and ANANTA_TLS come before this machine's context; unset them to use it");
 	else if (context_find(&c, &err) != 0 || strcmp(c.dir, SITE_DIR) != 0)
 		add_warning(report, "your own context comes before this machine's; see `anantactl context show`");
+}
+
+static void warn_if_ca_excludes_gateway(const struct site *s, json_t *report)
+{
+	char host[SERVER_NAME_BYTES];
+	struct error warning = {};
+	SCOPED_MEMORY char *authorities = nullptr;
+	server_names_of_url(SITE_GATEWAY_URL_TEXT(s), host);
+	if (credentials_read_text(site_roles[JOIN_GATEWAY].tls_dir, "ca.crt", &authorities, &warning) != 0 ||
+	    name_constraints_allow(NAME_CONSTRAINTS_TEXT(authorities), host))
+		return;
+	error_set(&warning, ERR_INVALID,
+	          "the site's CA is not valid for %s, so browsers and curl refuse this gateway. `anantactl pki rotate "
+	          "--new-ca` on a manager makes one for all gateways",
+	          host);
+	add_warning(report, warning.text);
 }
 
 static void warn_of_filter(json_t *report, const char *fault)
@@ -219,12 +248,14 @@ static void test_sessions(FILE *progress, json_t *report)
 	struct polling polling = polling_begin(100, 500, SESSIONS_MS);
 	uint32_t n_up;
 	do
-		n_up = bird_unit_count_sessions(&fault);
+		n_up = local_bgp_count_sessions(&fault);
 	while (fault.code != 0 && polling_pause(&polling));
 	fprintf(progress, "%u BGP session%s up\n", n_up, n_up == 1 ? " is" : "s are");
 	json_object_set_new(report, "bgp_sessions_up", json_integer(n_up));
-	if (fault.code != 0)
-		add_warning(report, fault.text);
+	if (fault.code == 0)
+		return;
+	(void)local_bgp_find_missing_password(&fault);
+	add_warning(report, fault.text);
 }
 
 // ---- running ----
@@ -272,8 +303,10 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 		if (!run->facts->is_pod)
 			warn_if_context_is_hidden(report);
 		list_next(run, json_object_get(report, "next"));
-		if (join_roles_have(run->site.roles, JOIN_GATEWAY))
+		if (join_roles_have(run->site.roles, JOIN_GATEWAY)) {
 			json_object_set_new(report, "console", json_string(SITE_GATEWAY_URL_TEXT(&run->site)));
+			warn_if_ca_excludes_gateway(&run->site, report);
+		}
 	}
 	return STATUS_DONE;
 }
@@ -431,7 +464,7 @@ const struct command site_commands[] = {
 	          OPTION("--pool", "ADDRESSES,...", VALUE_TEXT,
 	                 "unused addresses for the pool \"default\": prefixes, ranges A-B or single ones", .is_list = true),
 	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`"),
-	          OPTION_OLD_CERTIFICATES,
+	          OPTION_OLD_CERTIFICATES, OPTION_CA_NAMES,
 	          OPTION("--announce", "HOW", VALUE_TEXT,
 	                 "how a new site announces VIPs: bgp, which also turns locators on, or segment (default: segment, "
 	                 "unless this machine has BGP)",
