@@ -1,7 +1,11 @@
 #include "manager/clients/cli/shell/member_names.h"
 
+#include <string.h>
+
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/scope.h"
+#include "common/base/unicode.h"
 #include "manager/clients/documents/json_values.h"
 
 static struct {
@@ -72,8 +76,13 @@ const char *member_name_of_field(const json_t *object, const char *field)
 
 const char *member_names_in(const char *sentence)
 {
-	char *shown = is_connected() ? running.source.show_text(*running.source.client, sentence) : nullptr;
-	return shown != nullptr ? keep_text(shown) : sentence;
+	SCOPED_MEMORY char *named = is_connected() ? running.source.show_text(*running.source.client, sentence) : nullptr;
+	const char *text = named != nullptr ? named : sentence;
+	const size_t size = UNICODE_ESCAPED_BYTES(strlen(text));
+	char *shown = memory_array(size, 1);
+	CHECK(shown != nullptr);
+	unicode_escape(text, shown, size); // before keep_text, which may release the sentence
+	return keep_text(shown);
 }
 
 const char *member_names_in_field(const json_t *object, const char *field)

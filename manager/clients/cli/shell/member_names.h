@@ -35,7 +35,8 @@ const char *member_name_of(const char *text);
 const char *member_name_of_field(const json_t *object, const char *field);
 
 // Replaces members' DIPs by ADDRESS%NETWORK in a message from a manager, a node or an operation. Those name members by
-// their DIPs, because only the reader's client knows which networks the reader may see.
+// their DIPs, because only the reader's client knows which networks the reader may see. A message may quote what
+// a user has typed, so this also escapes it for a terminal.
 const char *member_names_in(const char *sentence);
 // Returns the message in the object's field, with members' DIPs replaced by ADDRESS%NETWORK.
 const char *member_names_in_field(const json_t *object, const char *field);
