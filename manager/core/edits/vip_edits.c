@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/prose.h"
+#include "common/base/reason.h"
 #include "common/base/scope.h"
 
 static void give_to_vm(const struct vip_edit *edit, struct vip_config *vip)
@@ -97,6 +99,15 @@ static int add_backend(const struct vip_edit *edit, struct endpoint *e, struct e
 	return 0;
 }
 
+static int refuse_endpoint(const struct vip_config *vip, const char *fault, struct error *err)
+{
+	char names[ERROR_TEXT_BYTES] = "";
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		prose_append(names, sizeof names, "%s%s", i > 0 ? ", " : "", vip->endpoints[i].name);
+	return error_advise(err, ERR_INVALID, ERROR_OPTION_ENDPOINT, "endpoint: %s; give --endpoint one of %s", fault,
+	                    names);
+}
+
 static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -104,7 +115,7 @@ static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, st
 	uint32_t n_found = 0;
 	ip_addr_format(&vip->vip, text);
 	if (is_for_all && edit->port != 0 && vip->n_endpoints > 1)
-		return error_set(err, ERR_INVALID, "endpoint: is required with a port, because %s has several", text);
+		return refuse_endpoint(vip, "is required with a port, because the VIP has several", err);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint *e = &vip->endpoints[i];
 		if (!is_for_all && strcmp(e->name, edit->endpoint) != 0)
@@ -118,9 +129,9 @@ static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, st
 	}
 	if (n_found > 0)
 		return 0;
-	if (is_for_all)
+	if (vip->n_endpoints == 0)
 		return error_set(err, ERR_INVALID, "vip: %s has no endpoints, so it has no backends", text);
-	return error_set(err, ERR_INVALID, "endpoint: %s has none with the name \"%s\"", text, edit->endpoint);
+	return refuse_endpoint(vip, "the VIP has none with that name", err);
 }
 
 // ---- all kinds ----
