@@ -66,7 +66,7 @@ static const struct operation operations[] = {
 		  ARG("serve", ARG_TEXT, IN_BODY, "`all` or `holder`, as in the VIP's document."), ARGS_FAILOVER,
 		  ARG("when_all_down", ARG_TEXT, IN_BODY, "`send`, `refuse` or `withdraw`, as in the VIP's document."),
 		  ARG("replace", ARG_FLAG, IN_BODY, "Replace the whole configuration of a VIP that has this name."),
-		  ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
+		  ARG("take_over", ARG_FLAG, IN_BODY, TAKE_OVER_TEXT), ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
 	  "Publication", .may_create = true, .run = vip_publish_run },
 	{ "vip.put", "PUT", "/v1/vips/{vip}", "Create or replace a VIP",
 	  "The document may omit what the path says, but must not contradict it. A new name gets an address from a pool, "
