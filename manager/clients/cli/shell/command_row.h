@@ -87,6 +87,7 @@ struct parameter {
 	const char *help;
 	enum presence presence;
 	char letter; // 'f' for -f
+	const char *other_name; // that of another command's option with this meaning. It works behind this command
 	bool is_list; // it has commas between its items, and a repeated option adds to it
 	bool may_be_no_name; // of a mux or host: a malformed name is passed on, and the operation chooses the exit code
 	bool is_many; // the operand takes all further words, or each occurrence of -f counts

@@ -82,8 +82,13 @@ static const struct parameter *find_of_commands(const struct line *l, const char
 	return NULL;
 }
 
-static const struct parameter *find_row(const struct line *l, const char *typed)
+static const struct parameter *find_row(const struct options *o, const struct line *l, const char *typed)
 {
+	EACH_COMMAND (c, l->tables)
+		EACH_PARAMETER (p, c->options)
+			if (p->other_name != NULL && is_same(p->other_name, typed) && o->n_operands >= 2 &&
+			    is_same(c->verb, o->operands[1]))
+				return p;
 	EACH_PARAMETER (p, global_options)
 		if (is_same(p->name, typed))
 			return p;
@@ -96,7 +101,7 @@ static const struct parameter *find_long(struct options *o, const struct line *l
 {
 	char typed[PARAMETER_USAGE_BYTES];
 	(void)text_format(typed, sizeof typed, "%.*s", (int)n, word);
-	const struct parameter *row = find_row(l, typed);
+	const struct parameter *row = find_row(o, l, typed);
 	if (row != NULL)
 		return row;
 	(void)text_copy(o->unknown, sizeof o->unknown, typed);

@@ -196,8 +196,8 @@ const struct command vip_create_commands[] = {
 	                 "all servers get connections (the default), or only the one that holds the address"),
 	          OPTION("--backup", "SERVER[:PORT],...", VALUE_PLACE,
 	                 "backends that get new connections only while too few of --to are eligible", .is_list = true,
-	                 .completion = OFFER_DIP),
-	          OPTIONS_BALANCE(OPTIONAL), OPTIONS_FAILOVER(OPTIONAL)) },
+	                 .other_name = "--as-backup", .completion = OFFER_DIP),
+	          OPTIONS_BALANCE(OPTIONAL), OPTIONS_FAILOVER(OPTIONAL), OPTION_TAKE_OVER) },
 	{ 0 },
 };
 // clang-format on

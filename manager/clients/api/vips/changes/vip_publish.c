@@ -414,7 +414,8 @@ static int plan_vip(struct publication *p, json_t **ret_result)
 	if (text == nullptr)
 		return error_set(&p->call->err, ERR_NO_MEMORY, "out of memory");
 	TRY(config_set_parse(text, strlen(text), "the VIP", &set, &p->call->err));
-	const struct apply_request request = { &set, .is_dry_run = true, .is_preview = json_get_flag(p->args, "preview") };
+	const struct apply_request request = { &set, .takes_over = json_get_flag(p->args, "take_over"), .is_dry_run = true,
+		                                   .is_preview = json_get_flag(p->args, "preview") };
 	api_call_clear(p->call);
 	TRY(apply_run(p->call, &request, &planned));
 	*ret_result =
@@ -426,7 +427,8 @@ static int plan_vip(struct publication *p, json_t **ret_result)
 
 static int put_vip(struct publication *p, json_t **ret_result)
 {
-	json_auto_t *args = json_pack("{s:s, s:o}", "vip", p->vip->name, "document", vip_json_make(p->vip));
+	json_auto_t *args = json_pack("{s:s, s:o, s:b}", "vip", p->vip->name, "document", vip_json_make(p->vip),
+	                              "take_over", (int)json_get_flag(p->args, "take_over"));
 	if (!p->has_namesake || !json_get_flag(p->args, "replace"))
 		json_object_set_new(args, "if_version", json_integer(0)); // the VIP must be new, or equal
 	const int code = vip_writes_put(p->call, args, ret_result);
