@@ -43,6 +43,25 @@ const struct field_word *field_word_parse(const struct field_word *words, const 
 	return words->text != nullptr ? words : nullptr;
 }
 
+const char *field_word_advise(const char *field, const char *text)
+{
+	static const char *const rows[][3] = {
+		{ "balance", " leastconn least_conn least-conn least_connections least-connections lc wlc sed nq ",
+		  "; `load` prefers the backends with fewer connections" },
+		{ "balance", " roundrobin round_robin round-robin static-rr rr wrr random mh maglev ",
+		  "; `hash` spreads connections by the backends' weights" },
+		{ "balance", " source source_ip ip_hash sh ",
+		  "; to keep a client at one backend, use `hash`, and set the field affinity=client" },
+		{ "balance", " first fo ", "; to use a backend only while others are down, make it a backup" },
+	};
+	char word[NAME_BYTES];
+	const bool fits = text_format(word, sizeof word, " %s ", text);
+	for (size_t i = 0; fits && i < sizeof rows / sizeof *rows; i++)
+		if (strcmp(rows[i][0], field) == 0 && strcasestr(rows[i][1], word) != nullptr)
+			return rows[i][2];
+	return "";
+}
+
 const char *field_words_format(const struct field_word *words, char *buf)
 {
 	size_t n = 0;

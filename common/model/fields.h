@@ -128,6 +128,9 @@ void field_set_number(const struct field *f, void *object, uint64_t value);
 const struct field_word *field_word_of(const struct field_word *words, uint64_t value);
 const struct field_word *field_word_parse(const struct field_word *words, const char *text);
 
+// Returns advice that begins with "; " if the text is another program's word for a value of this field, or else "".
+const char *field_word_advise(const char *field, const char *text);
+
 // Returns true if a FIELD_WORD field accepts `value` as a number, whether or not the value has a word.
 static inline bool field_takes_number(const struct field *f, uint64_t value)
 {

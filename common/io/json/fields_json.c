@@ -60,7 +60,8 @@ static void read_word(struct json_reader *r, const struct field *f, void *to)
 	if (word != nullptr)
 		field_set_number(f, to, word->value);
 	else if (f->unit == nullptr)
-		json_reader_fail(r, f->name, "must be %s, got \"%s\"", FIELD_WORDS_TEXT(f->words), text);
+		json_reader_fail(r, f->name, "must be %s, got \"%s\"%s", FIELD_WORDS_TEXT(f->words), text,
+		                 field_word_advise(f->name, text));
 	else if (text_parse_u64(text, f->least, f->most, &number))
 		field_set_number(f, to, number);
 	else

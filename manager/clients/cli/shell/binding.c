@@ -5,6 +5,7 @@
 #include "common/base/list_reader.h"
 #include "common/base/scope.h"
 #include "common/base/text.h"
+#include "common/model/fields.h"
 #include "common/model/typed_port.h"
 #include "manager/clients/api/vips/changes/vip_editing.h"
 #include "manager/clients/api/table/operations.h"
@@ -150,6 +151,10 @@ static enum status put_value(struct cli *cli, const struct parameter *p, const c
 	case VALUE_CLIENT:
 	case VALUE_DESTINATION:
 	case VALUE_VIP_PLACE: break;
+	}
+	if (field_word_advise(argument, text)[0] != '\0') {
+		cli_complain("%s: must be %s, got \"%s\"%s", p->name, p->placeholder, text, field_word_advise(argument, text));
+		return STATUS_USAGE;
 	}
 	json_object_set_new(cli->args, argument, cli_word(text));
 	return STATUS_DONE;
