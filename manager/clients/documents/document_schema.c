@@ -134,11 +134,20 @@ static json_t *of_settings_input(void)
 	return schema;
 }
 
+const struct record *document_record_of(enum object_kind kind)
+{
+	if (kind == OBJECT_VIP)
+		return &vip_record;
+	if (kind == OBJECT_SETTINGS)
+		return &settings_record;
+	return kind == OBJECT_POOL ? &pool_announce_record : object_type_of(kind)->record;
+}
+
 json_t *document_schema_of(enum object_kind kind)
 {
 	if (kind == OBJECT_VIP)
 		return of_vip();
-	return kind == OBJECT_POOL ? of_pool() : of_record(object_type_of(kind)->record);
+	return kind == OBJECT_POOL ? of_pool() : of_record(document_record_of(kind));
 }
 
 json_t *document_schemas(void)

@@ -9,5 +9,6 @@
 // Advertisement.
 json_t *document_schemas(void);
 
-// Returns the schema of the document of a VIP, a security group, a network or a pool.
+// Return the schema and the rows of the document of a VIP, a security group, a network, a pool or the settings.
 json_t *document_schema_of(enum object_kind kind);
+const struct record *document_record_of(enum object_kind kind);

@@ -1,10 +1,6 @@
-// Changes single settings by the operands of `anantactl settings set`, and describes how two sets of settings differ.
+// Changes single settings by assignments (document_edit.h), and describes how two sets of settings differ.
 //
-//   KEY=VALUE    a number, a word, true or false; a list as "a,b" or in JSON, where nothing is the empty list
-//   KEY=default
-//   KEY+=VALUE   adds to a list; KEY-=VALUE removes from it. Both are idempotent
-//
-// A VALUE may also be written as `settings show` prints it.
+// A value may also be written as `settings show` prints it, and no value is the empty list.
 // Fields that only later versions know are kept. Fuzz target: tests/fuzz/vip_json.
 #pragma once
 

@@ -47,9 +47,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	schema = schema != NULL ? schema : document_schema_of(OBJECT_VIP);
 	json_t *before = json_loads(start, 0, NULL);
 	json_t *after = json_deep_copy(before);
-	const struct document_editor editor = { .schema = schema,
-		                                    .make_item = vip_documents.make_item,
-		                                    .warnings = json_array() };
+	struct document_editor editor = {
+		.schema = schema, .record = &vip_record, .make_item = vip_documents.make_item, .warnings = json_array()
+	};
 	for (char *rest = text; err.code == 0 && rest != NULL;) {
 		const int code = document_edit_apply(&editor, after, strsep(&rest, "\n"), &err);
 		CHECK((code == 0) == (err.code == 0) && (code == 0 || err.text[0] != '\0'));

@@ -22,7 +22,12 @@ struct document_kind {
 	json_t *(*make_removal)(const char *field); // as in struct document_editor; may be NULL
 };
 
-// Applies the argument "assignments" (document_edit.h). It starts again if another writer comes in between.
+// Changes a document. call->state is as the kind's `show` has left it.
+typedef int document_edit_fn(struct api_call *call, const json_t *args, json_t *document, json_t *warnings);
+
+// Reads, edits and stores a document of the kind call->documents. It starts again if another writer comes in between.
+int documents_edit(struct api_call *call, json_t *args, document_edit_fn *edit, json_t **ret_result);
+// Edits a document by the argument "assignments" (document_edit.h).
 int documents_assign(struct api_call *call, json_t *args, json_t **ret_result);
 int documents_list_versions(struct api_call *call, json_t *args, json_t **ret_result);
 int documents_show_version(struct api_call *call, json_t *args, json_t **ret_result);

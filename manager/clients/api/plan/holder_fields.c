@@ -10,12 +10,6 @@ bool holder_fields_is_unknown_server(const struct store *muxes, const char *name
 	return name[0] != '\0' && muxes->muxes.n > 0 && store_lookup_mux(muxes, name) == nullptr;
 }
 
-const char *holder_fields_name(const json_t *args, const char *field)
-{
-	const char *name = json_get_text(args, field);
-	return strcmp(name, "none") == 0 ? "" : name;
-}
-
 int holder_fields_check(struct api_call *call, const json_t *args)
 {
 	char name[NAME_BYTES];
@@ -26,7 +20,7 @@ int holder_fields_check(struct api_call *call, const json_t *args)
 	if (edit_read_name(args, "prefer", name, &call->err) != 0)
 		return api_bad_request(call);
 	TRY(api_query(call, query_all(OBJECT_MUX, 0)));
-	if (!holder_fields_is_unknown_server(&call->state, holder_fields_name(args, "prefer")))
+	if (strcmp(name, "none") == 0 || !holder_fields_is_unknown_server(&call->state, name))
 		return 0;
 	return api_refuse(call, "prefer: no server \"%s\" has a mux; `anantactl server list` lists them", name);
 }

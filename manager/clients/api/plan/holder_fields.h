@@ -10,9 +10,6 @@
 // A tenant sees none, so no name counts as unknown for a tenant.
 bool holder_fields_is_unknown_server(const struct store *muxes, const char *name);
 
-// Returns the value of the argument "prefer" or "sync_group", or "" if the argument is absent or "none".
-const char *holder_fields_name(const json_t *args, const char *field);
-
 // Checks that the arguments "prefer" and "sync_group" are valid names, and that "prefer" names a server. May replace
 // call->state.
 NODISCARD int holder_fields_check(struct api_call *call, const json_t *args);

@@ -170,7 +170,8 @@ static enum status set_settings(struct cli *cli, const char *operand)
 	}
 	json_t *warnings = json_array();
 	for (int i = 2; code == 0 && i < o->n_operands; i++) // typing errors need no manager
-		code = settings_edit_apply(&trial, o->operands[i], warnings, &err);
+		if (o->operands[i][strcspn(o->operands[i], "[=")] != '[') // only the site's lists have items to choose
+			code = settings_edit_apply(&trial, o->operands[i], warnings, &err);
 	json_decref(warnings); // the operation returns those that hold for the cluster's settings
 	if (report_input(code, &err, NULL) != STATUS_DONE)
 		return STATUS_USAGE;

@@ -3,6 +3,7 @@
 
 #include "manager/clients/api/facts/defaults.h"
 #include "manager/clients/api/names/vip_lookup.h"
+#include "manager/clients/api/vips/changes/vip_options.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/vips/changes/apply_commands.h"
 #include "manager/clients/cli/shell/binding.h"
@@ -25,8 +26,7 @@ static json_t *make_path(const struct vip_config *vip)
 
 // Takes the VIP.
 static enum status vip_submit(struct cli *cli, struct vip_config *vip, const struct omitted_probes *omitted,
-                              const struct omitted_protections *protections,
-                              json_t **ret_result)
+                              const struct omitted_protections *protections, json_t **ret_result)
 {
 	struct api_call call;
 	json_t *args = json_pack("{s:o, s:o, s:b}", "vip", make_path(vip), "document", vip_json_make(vip), "take_over",
@@ -209,22 +209,18 @@ static enum status change_backend(struct cli *cli, const char *operand)
 	return change_report(cli, "vip", result);
 }
 
-// The options stand for edits that have rules of their own, so they are another operation.
+// The operation vip.set turns the options into assignments.
 static enum status set_vip(struct cli *cli, const char *operand)
 {
-	const bool has_options =
-		options_has_any(cli->options, "--serve", "--probe", "--balance", "--min-backends", "--prefer", "--sync-group",
-	                    "--on-failover", "--self-source", "--assign-address");
+	const bool has_options = vip_options_find(cli->args, false) != NULL || options_has(cli->options, "--probe");
 	const bool has_assignments = cli->options->n_operands > 3;
 	if (has_assignments && (has_options || options_has(cli->options, "--endpoint"))) {
 		cli_complain("vip set: give either PATH=VALUE or options like --probe and --endpoint, but not both");
 		return STATUS_USAGE;
 	}
-	if (has_options && operand != NULL)
-		return binding_run(cli);
 	if (options_has(cli->options, "--take-over"))
 		json_object_set_new(cli->args, "take_over", json_true());
-	return edits_set(cli, operand);
+	return has_options && operand != NULL ? edits_submit(cli, operand) : edits_set(cli, operand);
 }
 
 static enum status restore_vip(struct cli *cli, const char *operand)
@@ -278,7 +274,7 @@ const struct command vip_commands[] = {
 	          OPTION("--weight", "N", VALUE_NUMBER,
 	                 "the backend's share of new connections (default: it stays, or is 1)"),
 	          FLAG("--as-backup", "it gets new connections only while too few other backends are eligible",
-	               .argument = "backup"),
+	               .argument = "backup", .other_name = "--backup"),
 	          FLAG("--no-backup", "make a backup an ordinary backend"),
 	          OPTION_DRY_RUN) },
 	{ "vip", "remove-backend", CHANGES, TOPIC_PUBLISH, "remove one backend from a VIP's endpoints",

@@ -51,8 +51,6 @@ static json_t *make_endpoint(const char *field, const json_t *endpoints, const c
 {
 	struct typed_ports ports;
 	const json_t *first = json_array_get(endpoints, 0);
-	if (strcmp(field, "dips") == 0)
-		error_set(err, ERR_INVALID, "takes JSON objects in quotes; `anantactl vip add-backend` takes \"%.60s\"", text);
 	if (strcmp(field, "endpoints") != 0 || first == nullptr || typed_ports_parse(text, &ports, err) != 0)
 		return nullptr;
 	const bool as_is = json_get_flag(first, "as_is");

@@ -10,7 +10,7 @@
 #include "common/model/typed_port.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/vips/changes/probe_text.h"
-#include "manager/clients/api/plan/holder_fields.h"
+#include "manager/clients/api/vips/changes/vip_options.h"
 #include "manager/clients/api/plan/edit.h"
 
 struct parser {
@@ -164,8 +164,8 @@ static int check_lists(const json_t *args, struct error *err)
 		return error_set(err, ERR_INVALID, "to: is missing");
 	if (has_backends && !has_ports)
 		return error_set(err, ERR_INVALID, "port: is missing");
-	static const char *const of_endpoints[] = { "probe", "as_is", "backup", "balance", "min_backends" };
-	for (size_t i = 0; !has_ports && i < countof(of_endpoints); i++) {
+	const char *const of_endpoints[] = { "probe", "as_is", "backup", vip_options_find(args, true) };
+	for (size_t i = 0; !has_ports && i < countof(of_endpoints) && of_endpoints[i] != nullptr; i++) {
 		const json_t *value = json_given(args, of_endpoints[i]);
 		if (value != nullptr && !json_is_false(value) && (!json_is_array(value) || json_array_size(value) > 0))
 			return error_advise(err, ERR_INVALID, ERROR_OPTION_PORT, "%s: applies only to the backends of a --port",
@@ -190,18 +190,6 @@ static int take_lists(struct parser *p)
 	return 0;
 }
 
-// Copies "balance" and "min_backends" to the endpoints. If none uses TCP, all endpoints get the balance, and validation
-// refuses `load`.
-static void copy_balancing(const struct parser *p)
-{
-	for (size_t i = 0; i < json_array_size(endpoints_of(p->line)); i++) {
-		json_t *endpoint = json_array_get(endpoints_of(p->line), i);
-		json_object_set(endpoint, "min_backends", json_given(p->args, "min_backends"));
-		if (!p->has_tcp || protocol_parse(json_get_text(endpoint, "protocol")) == TRAFFIC_TCP)
-			json_object_set(endpoint, "balance", json_given(p->args, "balance"));
-	}
-}
-
 // Without PORT:TARGET, a comma belongs to the probe's path.
 static int take_probes(struct vip_line *line, const char *text, struct error *err)
 {
@@ -215,8 +203,9 @@ static int take_probes(struct vip_line *line, const char *text, struct error *er
 }
 
 // A slash is a part of the name, so only NAME@TENANT names a tenant.
-static int take_name(struct vip_line *line, const char *text, struct error *err)
+static int take_name(struct vip_line *line, const json_t *args, struct error *err)
 {
+	const char *text = json_get_text(args, "name");
 	struct qualified_name typed = {};
 	const bool has_tenant = strchr(text, '@') != nullptr && qualified_name_parse(text, &typed);
 	const char *name = has_tenant ? typed.name : text;
@@ -227,25 +216,16 @@ static int take_name(struct vip_line *line, const char *text, struct error *err)
 	json_object_set_new(line->document, "name", json_string(name));
 	if (!has_tenant)
 		return 0;
-	const char *tenant = json_string_value(json_object_get(line->document, "tenant"));
+	const char *tenant = json_string_value(json_object_get(args, "tenant"));
 	if (tenant != nullptr && strcmp(tenant, typed.tenant) != 0)
 		return error_set(err, ERR_INVALID, "tenant: differs from that of the name %s", text);
 	json_object_set_new(line->document, "tenant", json_string(typed.tenant));
 	return 0;
 }
 
-// Copies the arguments that are also fields of the document. The document's reader checks their values.
-static void copy_fields(const json_t *args, json_t *document)
+static void take_address(const json_t *args, json_t *document)
 {
-	static const char *const fields[] = { "pool",          "tenant",      "labels",      "announce",      "serve",
-		                                  "when_all_down", "on_failover", "self_source", "assign_address" };
 	const bool is_private = json_get_flag(args, "private");
-	for (size_t i = 0; i < countof(fields); i++)
-		json_object_set(document, fields[i], json_given(args, fields[i]));
-	if (holder_fields_name(args, "prefer")[0] != '\0')
-		json_object_set(document, "prefer", json_given(args, "prefer"));
-	if (holder_fields_name(args, "sync_group")[0] != '\0')
-		json_object_set(document, "sync_group", json_given(args, "sync_group"));
 	if (json_given(args, "address") != nullptr)
 		json_object_set(document, is_private ? "private" : "vip", json_given(args, "address"));
 	else if (is_private)
@@ -256,8 +236,8 @@ int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
 {
 	struct parser p = { .line = line, .args = args, .err = err };
 	*line = (struct vip_line){ .document = json_object(), .vip = json_get_addr(args, "address") };
-	copy_fields(args, line->document);
-	TRY(take_name(line, json_get_text(args, "name"), err));
+	take_address(args, line->document);
+	TRY(take_name(line, args, err));
 	if (json_is_null(json_object_get(args, "private")))
 		return error_set(err, ERR_INVALID,
 		                 "private: is null, so the VIP would be public; give a value, or leave the field out");
@@ -266,7 +246,7 @@ int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
 		                    "pool: cannot be combined with --private, which uses the network's addresses");
 	TRY(check_lists(args, err));
 	TRY(take_lists(&p));
-	copy_balancing(&p);
+	TRY(vip_options_apply(args, line->document, err));
 	if (json_given(args, "probe") != nullptr)
 		TRY(take_probes(line, json_get_text(args, "probe"), err));
 	if (json_given(args, "network") == nullptr)

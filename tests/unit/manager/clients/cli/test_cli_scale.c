@@ -436,7 +436,7 @@ START_TEST(commands_make_and_unmake_backups_and_refuse_what_cannot_work)
 	CHECK_RUN("ctl metrics", 0, "ananta_vip_backups_serving{vip=\"" VIP "\"} 1");
 	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --as-backup --no-backup", 2, "exclude each other");
 	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --no-backup && ctl vip list -o json | grep -c backup", 1, "0");
-	CHECK_RUN("ctl vip set " VIP " --balance load --endpoint nothing", 1, "has no endpoint");
+	CHECK_RUN("ctl vip set " VIP " --balance load --endpoint nothing", 2, "has no endpoint");
 	CHECK_RUN(CREATE "--port 80:8080 --backup 10.64.0.2:9000", 4, "+ 10.64.0.2 port 9000 weight 1 backup true");
 	CHECK_RUN(CREATE "--port 80 --backup 10.64.0.2 --probe none", 4, "has no probe");
 	CHECK_RUN(CREATE "--port 53,53/udp --balance load", 4, "");

@@ -43,13 +43,16 @@ START_TEST(one_setting_changes_and_the_others_stay)
 		"walls.link_local            closed\n");
 	CHECK_RUN(SET "walls.prefixes+=10.7.0.0/16", 2, "at most 8");
 	CHECK_RUN(SET, 2, "KEY=VALUE is missing");
-	CHECK_RUN(SET "walls.dips closed", 2, "expected KEY=VALUE");
+	CHECK_RUN(SET "walls.dips closed", 2, "expected PATH=VALUE");
 	CHECK_RUN(SET "wall.dip=closed", 2, "did you mean walls.dips?");
 	CHECK_RUN(SET "ownership=open", 2, "did you mean security.ownership?");
 	CHECK_RUN(SET "walls.dips=", 2, "the value is missing");
 	CHECK_RUN(SET "walls.dips=null", 2, "walls.dips: must be");
 	CHECK_RUN(SET "snat.log_s+=1", 2, "is not a list");
-	CHECK_RUN(SET "walls.open=10.0.0.1", 2, "must be JSON");
+	CHECK_RUN(SET "walls.open=10.0.0.1", 2, "takes JSON objects");
+	CHECK_RUN(SET "walls.prefixes-=office", 2, "cannot be an item");
+	CHECK_RUN(SET "'walls.open[10.9.0.53].protocol=udp' 'walls.open[0].ports=53'", 0, "\"udp\"");
+	CHECK_RUN(SET "'walls.open-={prefix: 10.9.0.53/32, protocol: UDP, ports: 53}'", 0, "settings changed");
 	cluster_end(&cluster);
 }
 END_TEST

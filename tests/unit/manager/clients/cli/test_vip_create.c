@@ -180,7 +180,7 @@ START_TEST(vip_set_reads_a_probe_as_vip_create_does)
 	CHECK_RUN("ctl vip set web --probe tls --if-version 1", 1, "version");
 	CHECK_RUN("ctl vip set web --probe ping", 2, "--probe: must be");
 	CHECK_RUN("ctl vip set web --probe tcp/a", 2, "probe.path: belongs to");
-	CHECK_RUN("ctl vip set web --probe tcp --endpoint ssh", 1, "no endpoint \"ssh\"");
+	CHECK_RUN("ctl vip set web --probe tcp --endpoint ssh", 2, "no endpoint \"ssh\"; it has tcp-80, tcp-443");
 	CHECK_RUN("ctl vip set web --serve all --endpoint tcp-80", 2, "no probe is given");
 	cluster_end(&cluster);
 }
@@ -304,7 +304,74 @@ START_TEST(as_is_assigns_the_address_on_servers_unless_told_otherwise)
 }
 END_TEST
 
-SUITE_MAIN("vip create", as_is_assigns_the_address_on_servers_unless_told_otherwise,
+#define BACKENDS_ARE(text)                                                                                          \
+	CHECK_RUN("ctl vip show web -o json | jq -r '[.endpoints[].dips[] | \"\\(.dip):\\(.port)\"] | \"<\" + join(\" " \
+	          "\") + \">\"'",                                                                                       \
+	          0, "<" text ">")
+
+START_TEST(an_assignment_takes_backends_by_name_and_port)
+{
+	begin();
+	CREATE("web --address 192.0.2.1 --port 80:8080,443:8443 --to vm1", 3, "created");
+	CHECK_RUN("ctl vip set web dips+=vm2:8080", 2, "choose one");
+	CHECK_RUN("ctl vip set web dips+=vm2 'dips[vm2].weight=3' snat.dips+=vm2", 0, "applied", "weight 3");
+	BACKENDS_ARE("10.1.1.11:8080 10.1.1.12:8080 10.1.1.11:8443 10.1.1.12:8443");
+	CHECK_RUN("ctl vip set web dips+=vm2 endpoints+=443:8443", 0, "unchanged");
+	CHECK_RUN("ctl vip set web dips-=vm1:8443 'endpoints[80].dips+=vm2:81'", 0, "applied");
+	BACKENDS_ARE("10.1.1.11:8080 10.1.1.12:81 10.1.1.12:8443");
+	CHECK_RUN("ctl vip set web dips-=vm1 endpoints-=443:8443", 0, "applied");
+	BACKENDS_ARE("10.1.1.12:81");
+	CHECK_RUN("ctl vip set web dips-=vm1", 0, "unchanged", "10.1.1.11 is not in the list");
+	CHECK_RUN("ctl vip set web dips-=vm9", 2, "dips: no VM or server is called \"vm9\"");
+	CHECK_RUN("ctl vip set web \"$(printf 'labels-=\\033[2J')\"", 0, "\\x1b[2J is not in the list");
+	CHECK_RUN("ctl vip set web \"$(printf 'dips-=\\033[2J')\"", 2, "\\x1b[2J");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(an_option_and_its_assignment_have_the_same_plan)
+{
+	static const char *const options[] = { "serve holder", "balance load", "min-backends 2", "on-failover close",
+		                                   "self-source vip" };
+	begin();
+	CREATE("web --address 192.0.2.1 --port 80,443 --to vm1 --backup vm2", 3, "created");
+	for (size_t i = countof(options); i-- > 0;) {
+		setenv("OPTION", options[i], 1);
+		if (i == 0) // it excludes backups
+			CHECK_RUN("ctl vip set web dips-=vm2", 0, "applied");
+		CHECK_RUN("a=$(ctl vip set web --$OPTION --dry-run -o json); echo \"$a\"; "
+		          "test \"$a\" = \"$(ctl vip set web $(echo $OPTION | tr ' -' =_) --dry-run -o json)\"",
+		          0, "\"changes\"", "\"plan\"");
+	}
+	CHECK_RUN("ctl vip set web --serve holder", 0, "plan: ", "applied");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_first_guess_works_or_leads_there)
+{
+	begin();
+	CHECK_RUN("ctl pool create default 192.0.2.1", 0, "created");
+	CREATE("old --port 80 --to vm1", 3, "created");
+	CHECK_RUN("ctl vip delete old", 0, "deleted");
+	CREATE("web --address 192.0.2.1 --port 80 --to vm1", 1, "--take-over");
+	CREATE("web --address 192.0.2.1 --port 80 --to vm1 --take-over --dry-run", 4, "1 to create");
+	CREATE("web --address 192.0.2.1 --port 80,443 --to vm1 --as-backup vm2 --take-over", 3, "created");
+	CHECK_RUN("ctl vip add-backend web vm2 --backup", 0, "unchanged");
+	CHECK_RUN("ctl vip add-backend web --backup vm1 --dry-run", 4, "backup false -> true");
+	CHECK_RUN("ctl vip add-backend web vm2:81", 1, "--endpoint one of tcp-80, tcp-443");
+	CHECK_RUN("ctl vip add-backend web vm2:81 --endpoint 80", 1, "--endpoint one of tcp-80, tcp-443");
+	CREATE("web --port 80 --to vm1 --balance wlc", 2, "`load`");
+	CHECK_RUN("ctl vip set web --balance leastconn", 2, "`load`");
+	CHECK_RUN("ctl vip set web balance=roundrobin", 2, "`hash`");
+	CHECK_RUN("ctl vip set web balance=source", 2, "affinity=client");
+	CHECK_RUN("ctl vip set web weight=3", 0, "applied", "'dips[NAME].weight=3'");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("vip create", an_assignment_takes_backends_by_name_and_port, an_option_and_its_assignment_have_the_same_plan,
+           a_first_guess_works_or_leads_there, as_is_assigns_the_address_on_servers_unless_told_otherwise,
            each_option_of_failover_changes_only_its_field, all_ports_and_snat_need_no_document,
            the_name_may_have_a_tenant_which_chooses_among_namesakes, vip_set_reads_a_probe_as_vip_create_does,
            wrong_options_are_named, an_omitted_probe_is_the_default_of_a_new_endpoint_and_keeps_that_of_a_stored_one,

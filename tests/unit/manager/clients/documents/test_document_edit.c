@@ -1,6 +1,7 @@
 // An assignment changes one value of a document, the comparison names that value, and YAML keeps the document.
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/text.h"
 #include "manager/clients/documents/document_diff.h"
@@ -17,9 +18,10 @@ static const char *const documents[] = {
 	[OBJECT_VIP] = "{tenant: shop, labels: {env: test}, endpoints: ["
 				   "{name: web, protocol: tcp, port: 80, probe: {type: tcp, up: 2}, allow: [10.0.0.0/8, 192.0.2.1/32],"
 				   " dips: [{dip: 10.1.1.11, weight: 5}, {dip: '2001:db8::1'}]},"
-				   "{name: dns, protocol: udp, port: 53, dips: [{dip: 10.1.1.11}]}]}",
+				   "{name: dns, protocol: udp, port: 53, dips: [{dip: 10.1.1.11, port: 5353}]}]}",
 	[OBJECT_POOL] = "{pool: p, addresses: [192.0.2.16-192.0.2.31], announce: [{by: segment}, {by: bgp, peers: [a]}]}",
-	[OBJECT_GROUP] = "{rules: [{direction: in, prefix: 10.0.0.0/8, ports: 22}, {direction: out, prefix: 10.0.0.0/8}]}",
+	[OBJECT_GROUP] = "{rules: [{direction: in, prefix: 10.0.0.0/8, protocol: tcp, ports: 22}, {direction: out, prefix: "
+					 "10.0.0.0/8}]}",
 };
 
 static json_t *read_yaml(const char *text)
@@ -33,8 +35,8 @@ static json_t *read_yaml(const char *text)
 static int assign(enum object_kind kind, json_t *document, const char *assignment, json_t *warnings, struct error *err)
 {
 	json_t *schema = document_schema_of(kind);
-	const int code = document_edit_apply(&(struct document_editor){ .schema = schema, .warnings = warnings }, document,
-	                                     assignment, err);
+	struct document_editor editor = { schema, document_record_of(kind), .warnings = warnings };
+	const int code = document_edit_apply(&editor, document, assignment, err);
 	json_decref(schema);
 	return code;
 }
@@ -61,6 +63,8 @@ static void describe_edit(enum object_kind kind, const char *assignment, char *b
 	json_decref(before);
 }
 
+#define NO_ITEM " cannot be an item of this list; `show -o yaml` prints its items"
+
 static const struct {
 	enum object_kind kind;
 	const char *assignment;
@@ -85,7 +89,34 @@ static const struct {
 	{ OBJECT_VIP, "endpoints[web].allow-=192.0.2.2", "endpoints[web].allow: 192.0.2.2 is not in the list" },
 	{ OBJECT_VIP, "allow-=192.0.2.1", "- endpoints[web].allow[192.0.2.1/32]" },
 	{ OBJECT_VIP, "endpoints-=53",
-	  "- endpoints[dns]: {\"name\":\"dns\",\"protocol\":\"udp\",\"port\":53,\"dips\":[{\"dip\":\"10.1.1.11\"}]}" },
+	  "- endpoints[dns]: "
+	  "{\"name\":\"dns\",\"protocol\":\"udp\",\"port\":53,\"dips\":[{\"dip\":\"10.1.1.11\",\"port\":5353}]}" },
+	{ OBJECT_VIP, "endpoints-=53/tcp", "endpoints: 53/tcp is not in the list" },
+	{ OBJECT_VIP, "endpoints-=53:54", "endpoints: 53:54 is not in the list" },
+	{ OBJECT_VIP, "endpoints-=1", "endpoints: 1 is not in the list" },
+	{ OBJECT_VIP, "endpoints-=53:x", "endpoints: \"53:x\"" NO_ITEM },
+	{ OBJECT_VIP, "endpoints[udp/53:5353].port=54", "endpoints[dns].port: 53 -> 54" },
+	{ OBJECT_VIP, "dips-=10.1.1.11:5353", "- endpoints[dns].dips[10.1.1.11]: {\"dip\":\"10.1.1.11\",\"port\":5353}" },
+	{ OBJECT_VIP, "dips-=10.1.1.11:1", "dips: 10.1.1.11:1 is not in the list" },
+	{ OBJECT_VIP, "dips-=[2001:DB8::1],10.1.1.99",
+	  "- endpoints[web].dips[2001:db8::1]: {\"dip\":\"2001:db8::1\"}dips: 10.1.1.99 is not in the list" },
+	{ OBJECT_VIP, "dips-=10.1.1", "dips: \"10.1.1\"" NO_ITEM },
+	{ OBJECT_VIP, "dips+=10.1.1.11", "" },
+	{ OBJECT_VIP, "endpoints[dns].dips+=10.1.1.12",
+	  "+ endpoints[dns].dips[10.1.1.12]: {\"dip\":\"10.1.1.12\",\"port\":5353}" },
+	{ OBJECT_VIP, "endpoints[web].dips+=10.1.1.11:81", "+ endpoints[web].dips[10.1.1.11].port: 81" },
+	{ OBJECT_VIP, "dips+=10.1.1.12:81",
+	  "dips: the VIP has several endpoints; omit the port, or choose one, like endpoints[80].dips" },
+	{ OBJECT_VIP, "allow-=office", "allow: \"office\"" NO_ITEM },
+	{ OBJECT_VIP, "allow-=10.0.0.1/8", "allow: \"10.0.0.1/8\"" NO_ITEM },
+	{ OBJECT_VIP, "snat.dips-=10.1.1", "snat.dips: \"10.1.1\"" NO_ITEM },
+	{ OBJECT_VIP, "limit.bbps=1", "limit.bbps: there is no field \"limit\"; did you mean limits.bps?" },
+	{ OBJECT_POOL, "addresses-=all", "addresses: \"all\"" NO_ITEM },
+	{ OBJECT_POOL, "announce-=ospf", "announce: \"ospf\"" NO_ITEM },
+	{ OBJECT_POOL, "tenants-=shop", "tenants: shop is not in the list" },
+	{ OBJECT_GROUP, "rules-=ssh", "rules: \"ssh\"" NO_ITEM },
+	{ OBJECT_GROUP, "rules+={ports: '22', direction: IN, protocol: 6, prefix: 10.0.0.0/8}", "" },
+	{ OBJECT_GROUP, "rules-={direction: sideways}", "rules: direction: must be \"in\" or \"out\", got \"sideways\"" },
 	{ OBJECT_VIP, "weight=", "weight: the value is missing; weight=- removes it" },
 	{ OBJECT_VIP, "weight+=1", "weight: is not a list; use weight=VALUE" },
 	{ OBJECT_VIP, "wieght=1", "wieght: there is no field \"wieght\"; did you mean weight?" },
@@ -125,6 +156,32 @@ START_TEST(a_list_takes_4096_items_at_once)
 		ck_assert_uint_eq(json_array_size(json_object_get(pool, "tenants")), n == 4096 ? 4096 : 0);
 		json_decref(pool);
 	}
+}
+END_TEST
+
+START_TEST(the_work_grows_with_the_items_and_has_a_limit)
+{
+	static char text[100000];
+	struct error err;
+	json_auto_t *vip = read_yaml(documents[OBJECT_VIP]);
+	json_auto_t *schema = document_schema_of(OBJECT_VIP);
+	struct document_editor editor = { .schema = schema, .record = &vip_record };
+	size_t length = (size_t)sprintf(text, "deny+=10.0.0.0/24");
+	for (int i = 1; i < 4096; i++)
+		length += (size_t)sprintf(text + length, ",10.%d.%d.0/24", i / 256, i % 256);
+	const clock_t start = clock();
+	for (const char *sign = "++-"; *sign != '\0'; sign++) {
+		text[strlen("deny")] = *sign;
+		ck_assert_int_eq(document_edit_apply(&editor, vip, text, &err), 0);
+		const json_t *endpoint = json_array_get(json_object_get(vip, "endpoints"), 1);
+		ck_assert_uint_eq(json_array_size(json_object_get(endpoint, "deny")), *sign == '+' ? 4096 : 0);
+	}
+	ck_assert_int_lt(clock() - start, 2 * CLOCKS_PER_SEC); // comparing all pairs took 50 s
+	text[strlen("deny")] = '+';
+	int n = 0;
+	while (n < 256 && document_edit_apply(&editor, vip, text, &err) == 0)
+		n++;
+	ck_assert_msg(n > 8 && strstr(err.text, "too many values") != NULL, "%d: %s", n, err.text);
 }
 END_TEST
 
@@ -193,4 +250,5 @@ START_TEST(printed_yaml_reads_as_the_same_document)
 END_TEST
 
 SUITE_MAIN("document_edit", an_assignment_changes_what_it_names_and_nothing_else, a_list_takes_4096_items_at_once,
-           the_path_of_each_difference_can_be_assigned, printed_yaml_reads_as_the_same_document)
+           the_work_grows_with_the_items_and_has_a_limit, the_path_of_each_difference_can_be_assigned,
+           printed_yaml_reads_as_the_same_document)
