@@ -6,7 +6,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from api.case import ApiTest
-from harness import dip, document, endpoint
+from harness import document, endpoint
 
 
 class Documents(ApiTest):
@@ -68,7 +68,7 @@ class Documents(ApiTest):
         self.assertEqual(after["labels"], {"env": "prod"})
         self.assertEqual(after["endpoints"][0], {**before, "probe": {**before["probe"], "interval_ms": 500, "timeout_ms": 500}})
         self.assertEqual((after["endpoints"][1]["dips"], len(after["endpoints"][1]["allow"])), (before["dips"], 2))
-        for assignment, cause in (("probe.interval_ms=3", "must be 100 to"), ("vip=192.0.2.1", "vip: "), (f"dips+={dip('vm1-2')}", "add-backend")):
+        for assignment, cause in (("probe.interval_ms=3", "must be 100 to"), ("vip=192.0.2.1", "vip: "), ("dips-=absent", "no VM or server")):
             refused = self.lab.anantactl("vip", "set", self.vip, "labels.env=test", assignment, check=False)
             self.assertEqual((refused.returncode, cause in refused.stderr), (2, True), refused.stderr)
         self.assertEqual(self.lab.ask("vip", "show", self.vip)["labels"], {"env": "prod"})

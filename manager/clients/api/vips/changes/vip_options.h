@@ -1,5 +1,5 @@
-// The arguments of vip.publish and vip.set that stand for one field of the VIP's document. One row turns such an argument
-// into an assignment (document_edit.h). Pure.
+// The arguments of vip.publish and vip.set that stand for one field of the VIP's document. One row turns such an
+// argument into an assignment (document_edit.h). Pure.
 #pragma once
 
 #include <jansson.h>
