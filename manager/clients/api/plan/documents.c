@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/base/prose.h"
 #include "common/base/scope.h"
 #include "common/model/routes/community.h"
 #include "common/model/typed_addr.h"
@@ -137,7 +138,10 @@ static int try_edit(struct api_call *call, json_t *args, document_edit_fn *edit,
 	TRY(edit(call, own, after, warnings));
 	api_call_clear(call);
 	json_auto_t *result = nullptr;
-	TRY(call->documents->put(call, own, &result));
+	const int code = call->documents->put(call, own, &result);
+	if (code == ERR_DENIED && json_array_size(warnings) > 0) // the caller may have meant another field
+		prose_append(call->err.text, sizeof call->err.text, "; %s", json_string_value(json_array_get(warnings, 0)));
+	TRY(code);
 	const bool was_so = strcmp(json_get_text(result, "result"), "unchanged") == 0; // somebody was faster
 	json_object_set_new(result, "changes", was_so ? json_array() : document_diff(before, after));
 	body_add_warnings(result, warnings);

@@ -115,6 +115,8 @@ START_TEST(three_commands_put_a_vm_behind_a_private_vip)
 	RUN("ctl vip set db dips-=db1 --dry-run", 4, "- 10.0.0.2%prod");
 	RUN("ctl vip set db dips-=10.0.0.2%prod:5432 --dry-run", 4, "- 10.0.0.2%prod");
 	RUN("ctl vip set db --probe http://db1/ --dry-run", 4, "http");
+	RUN("ctl grant set tenant/shop && " AS_SHOP "ctl vip set db weight=3", 1, "'dips[NAME].weight=3'");
+	RUN(AS_SHOP "ctl vip set db 'dips[db1].weight=3' --dry-run", 4, "weight 1 -> 3");
 	RUN("ctl vip show db -o json | sed 's/\"10.0.0.3\"/null/' | ctl vip apply -f -", 2, "private: is blank");
 	RUN(JSON(SNAT("`10.0.0.0/24`")) "ctl vip apply -f - && ctl snat show 203.0.113.7 | grep -c %prod; ctl vip show "
 	                                "203.0.113.7 | grep -c %prod; ctl vip delete 203.0.113.7",
