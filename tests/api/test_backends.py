@@ -30,6 +30,27 @@ class Backends(ApiTest):
         self.assertEqual(self.lab.ask("vip", "remove-backend", self.vip, dip("vm1-1"))["result"], "removed")
         self.assertEqual(self.backends(), {})
 
+    def test_a_path_and_a_document_take_the_name_of_a_backend(self):
+        self.assertEqual(self.operator.put(f"{self.path}/backends/vm2-1")["result"], "added")
+        self.assertEqual(set(self.backends()), {dip("vm1-1"), dip("vm2-1")})
+        named = self.operator.get(self.path)
+        named["endpoints"][0]["dips"][0]["dip"] = "vm1-1"
+        self.assertEqual(self.operator.put(self.path, named)["result"], "unchanged")
+        self.assertEqual(self.operator.put("/v1/addresses/vm2-1/drain")["dip"], dip("vm2-1"))
+        self.assertEqual([vip["vip"] for vip in self.viewer.get("/v1/vips", dip="vm2-1")["items"]], [self.vip])
+        self.assertEqual(self.operator.delete(f"{self.path}/backends/nobody", expect=404)["field"], "dip")
+
+    def test_advice_names_a_request_that_has_its_argument(self):
+        self.operator.put(self.path, {**self.operator.get(self.path), "owner": "one"}, take_over=True)
+        problem = self.operator.put(self.path, {**self.operator.get(self.path), "owner": "two"}, expect=409)
+        self.assertTrue(problem["detail"].endswith("with take_over to replace it"), problem)
+        self.lab.anantactl("pool", "create", "resting", "203.0.113.248/30", "--tenants", "*")
+        self.addCleanup(self.lab.anantactl, "pool", "delete", "resting")
+        self.lab.anantactl("vip", "reserve", "gone@other", "--pool", "resting", "--address", "203.0.113.249")
+        self.lab.anantactl("vip", "delete", "gone")
+        problem = self.operator.put("/v1/vips/203.0.113.249/vm", {"dip": "vm1-2", "tenant": "test"}, expect=409)
+        self.assertRegex(problem["detail"], r"take_over\. This request lacks that argument, but (PUT|POST) /v1/")
+
     def test_a_backend_stays_a_backup_until_a_request_says_otherwise(self):
         backend = f"{self.path}/backends/{dip('vm2-1')}"
         self.tenant().put(backend, {"backup": True})

@@ -57,7 +57,7 @@ class Vips(ApiTest):
         self.assertEqual(self.listed(self.placer), {})
         self.assertEqual(self.operator.pages("/v1/vips", limit=2), self.lab.ask("vip", "list"))
         self.assertEqual(self.listed(self.viewer, dip=dip("vm1-9")), {down: "down"})
-        for name, value in {"selector": "a=,=", "tenant": "", "dip": "x", "cursor": "x"}.items():
+        for name, value in {"selector": "a=,=", "tenant": "", "dip": "10.1.1", "cursor": "x"}.items():
             self.assertEqual(self.viewer.get("/v1/vips", expect=400, **{name: value})["field"], name)
 
         shown = self.tenant().get("/v1/vips/prod%2Fweb")
@@ -132,7 +132,7 @@ class Vips(ApiTest):
         self.tenant("bank").get("/v1/connections", vip=self.vip, expect=404)
         foreign = self.tenant("bank").get("/v1/connections", client=self.client).json
         self.assertEqual((foreign["connections"], foreign["left_out"], foreign["hosts_answered"]), ([], 0, 0))
-        self.assertEqual(self.viewer.get("/v1/connections", client="soon", expect=400)["field"], "client")
+        self.assertEqual(self.viewer.get("/v1/connections", client="10.1.1", expect=400)["field"], "client")
 
     def test_only_operators_change_pools_and_quotas(self):
         path, pool = "/v1/pools/reads", {"addresses": [self.vip], "tenants": ["test", "other"], "rest_s": 60}

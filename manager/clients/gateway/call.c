@@ -4,9 +4,12 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
+#include "common/base/prose.h"
+#include "common/base/text.h"
 #include "common/io/json/json_text.h"
 #include "manager/clients/api/base/acks.h"
 #include "manager/clients/api/base/private_addresses.h"
+#include "manager/clients/api/names/named_run.h"
 #include "manager/clients/api/table/operations.h"
 #include "manager/clients/gateway/metrics_page.h"
 #include "manager/clients/gateway/path_guard.h"
@@ -50,7 +53,7 @@ static bool bind_to_current_etag(struct call *c, struct problem *p)
 	json_auto_t *result = nullptr;
 	if (!arguments_read_path(get, c->path, args, p))
 		return false;
-	if (operation_run(get, &look, args, &result) != 0 && look.err.code != ERR_NOT_FOUND)
+	if (named_run(get, &look, args, &result) != 0 && look.err.code != ERR_NOT_FOUND)
 		return report_call_failure(&look, p);
 	text_format(tag, sizeof tag, "%" PRIu64, look.etag);
 	if (look.err.code != 0 || !http_etag_matches(c->if_match, tag))
@@ -68,12 +71,31 @@ static bool look_at_acks(struct call *c, uint32_t look_ms)
 	return code == 0 || wait != nullptr;
 }
 
+// If the error advises an argument that the operation lacks, names a request that has it.
+static void place_argument(const struct operation *op, struct error *err)
+{
+	char name[NAME_BYTES];
+	if (err->option == ERROR_OPTION_NONE)
+		return;
+	text_copy(name, sizeof name, error_option_word(err->option) + strlen("--"));
+	for (char *dash = name; (dash = strchr(dash, '-')) != nullptr;)
+		*dash = '_';
+	for (const struct api_area *const *area = api_areas; *area != nullptr && operation_argument(op, name) == nullptr;
+	     area++)
+		for (const struct operation *other = (*area)->operations; other->name != nullptr; other++)
+			if (operation_argument(other, name) != nullptr && strcmp(other->method, "GET") != 0) {
+				prose_append(err->text, sizeof err->text, ". This request lacks that argument, but %s %s has it",
+				             other->method, other->path);
+				return;
+			}
+}
+
 static bool run_operation(struct call *c, struct problem *p)
 {
 	if (!path_guard_check(&c->api, c->op, c->path, c->minds_all_paths, p) ||
 	    !arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
 		return false;
-	if (operation_check(c->op, c->args, &c->api.err) != 0) {
+	if (named_check(c->op, c->args, &c->api.err) != 0) {
 		api_bad_request(&c->api);
 		return report_call_failure(&c->api, p);
 	}
@@ -81,8 +103,10 @@ static bool run_operation(struct call *c, struct problem *p)
 		return false;
 	const uint64_t wait_s = json_get_flag(c->args, "dry_run") ? 0 : json_get_number(c->args, "wait");
 	json_object_del(c->args, "wait");
-	if (operation_run(c->op, &c->api, c->args, &c->result) != 0)
+	if (named_run(c->op, &c->api, c->args, &c->result) != 0) {
+		place_argument(c->op, &c->api.err);
 		return report_call_failure(&c->api, p);
+	}
 	if (c->must_create && strcmp(json_get_text(c->result, "result"), "unchanged") == 0)
 		return problem_set_field(p, 412, "If-None-Match", "the object exists already");
 	c->wait_ms = wait_s * 1000;

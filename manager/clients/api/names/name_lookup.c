@@ -218,3 +218,14 @@ int name_lookup(struct api_call *call, enum name_kind kind, const char *text, co
 	}
 	return find_tenant_of_network(call, text, ret_found->name.tenant);
 }
+
+json_t *name_lookup_replace(const char *text, const struct typed_host *host, const struct ip_addr *addr)
+{
+	char buf[ARG_TEXT_MAX];
+	const size_t n_scheme = host->scheme[0] != '\0' ? strlen(host->scheme) + strlen("://") : 0;
+	const char *service = text + n_scheme + strlen(host->name); // ":53/udp"
+	const bool needs_brackets = (n_scheme > 0 || service[0] != '\0') && !ip_addr_is_v4(addr);
+	text_format(buf, sizeof buf, needs_brackets ? "%.*s[%s]%s" : "%.*s%s%s", (int)n_scheme, text, IP_ADDR_TEXT(addr),
+	            service);
+	return json_string_nocheck(buf);
+}

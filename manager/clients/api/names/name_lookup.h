@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/qualified_name.h"
+#include "common/model/typed_port.h"
 #include "manager/clients/api/base/operation.h"
 
 enum name_kind {
@@ -36,3 +37,6 @@ bool name_lookup_applies(enum name_kind kind, const char *text);
 // rename.
 NODISCARD int name_lookup(struct api_call *call, enum name_kind kind, const char *text,
                           const struct name_context *context, struct named_object *ret_found);
+
+// Returns a JSON string in which `addr` replaces the name in NAME, NAME:PORT or a URL. `host` was parsed from the text.
+json_t *name_lookup_replace(const char *text, const struct typed_host *host, const struct ip_addr *addr);

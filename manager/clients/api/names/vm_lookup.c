@@ -113,6 +113,21 @@ uint32_t vm_lookup_count(struct vm_scope in, const char *text, struct ip_addr *r
 	return c.n;
 }
 
+bool vm_lookup_dual_stack(struct vm_scope in, const char *text, struct ip_addr ret_dips[2])
+{
+	const struct candidates c = find_candidates(&in, text);
+	if (c.rank < RANK_LISTED || c.n != 2)
+		return false;
+	const struct dip_info *a = c.first[0];
+	const struct dip_info *b = c.first[1];
+	ret_dips[!ip_addr_is_v4(&a->dip)] = a->dip;
+	ret_dips[!ip_addr_is_v4(&b->dip)] = b->dip;
+	return !ip_addr_is_same_family(&a->dip, &b->dip) && strcmp(a->host, b->host) == 0 &&
+	       (a->is_stopped || b->is_stopped || strcmp(a->interface, b->interface) == 0) &&
+	       vm_lookup_network(in.state, &a->dip) == vm_lookup_network(in.state, &b->dip) &&
+	       strcmp(store_owner(in.state, &a->dip), store_owner(in.state, &b->dip)) == 0;
+}
+
 // "10.1.1.11 of tenant shop, 10.1.1.12". Returns buf.
 static const char *list_candidates(const struct store *state, const struct candidates *c, char buf[ERROR_TEXT_BYTES])
 {

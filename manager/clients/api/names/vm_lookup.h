@@ -38,6 +38,9 @@ uint32_t vm_lookup_count(struct vm_scope in, const char *text, struct ip_addr *r
 // that name was ruled out. Returns ERR_CONFLICT, with a list of the addresses, if several match.
 NODISCARD int vm_lookup(struct vm_scope in, const char *text, struct ip_addr *ret_dip, struct error *err);
 
+// Returns true if the name matches an IPv4 and an IPv6 address of one VM, and nothing else. Stores them in that order.
+bool vm_lookup_dual_stack(struct vm_scope in, const char *text, struct ip_addr ret_dips[2]);
+
 // Returns true if `dip` is one of the addresses that the name matches within the scope.
 bool vm_lookup_matches(struct vm_scope in, const char *text, const struct dip_info *dip);
 

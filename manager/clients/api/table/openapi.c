@@ -71,7 +71,8 @@ static json_t *make_argument_schema(const struct writer *w, const struct argumen
 		[ARG_TEXT] = "string",  [ARG_MUX_NAME] = "string", [ARG_HOST_NAME] = "string", [ARG_NUMBER] = "integer",
 		[ARG_FLAG] = "boolean", [ARG_ADDRESS] = "address", [ARG_JSON] = "any"
 	};
-	json_t *schema = shape_schema(a->shape != nullptr ? a->shape : shapes[a->type], w->names, w->err);
+	const enum argument_type type = strcmp(a->name, "dip") == 0 ? ARG_TEXT : a->type; // it may be a VM's name
+	json_t *schema = shape_schema(a->shape != nullptr ? a->shape : shapes[type], w->names, w->err);
 	if (a->type == ARG_NUMBER)
 		json_object_set_new(schema, "minimum", json_integer((json_int_t)a->least));
 	if (a->most != 0 && a->most < INT64_MAX)

@@ -1,7 +1,9 @@
 #include "manager/clients/cli/shell/call.h"
 
 #include "common/base/check.h"
+#include "manager/clients/api/names/named_run.h"
 #include "manager/clients/api/table/operations.h"
+#include "manager/clients/cli/shell/typed_names.h"
 
 enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_call *ret_call, json_t **ret_result)
 {
@@ -10,7 +12,7 @@ enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_
 	*ret_call = (struct api_call){};
 	*ret_result = nullptr;
 	// A wrong argument is reported even where no managers are given.
-	const bool is_valid = operation_check(op, args, &ret_call->err) == 0;
+	const bool is_valid = named_check(op, args, &ret_call->err) == 0;
 	const enum status status = is_valid ? cli_connect(cli) : STATUS_DONE;
 	if (!is_valid) {
 		api_bad_request(ret_call);
@@ -18,7 +20,8 @@ enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_
 		const struct client_config managers = cli_managers(cli);
 		ret_call->client = cli->client;
 		ret_call->managers = &managers;
-		ret_call->err.code = (enum error_code)operation_run(op, ret_call, args, ret_result);
+		typed_names_restore(args);
+		ret_call->err.code = (enum error_code)named_run(op, ret_call, args, ret_result);
 		ret_call->managers = nullptr;
 	}
 	json_decref(args);

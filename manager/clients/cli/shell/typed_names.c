@@ -13,8 +13,8 @@
 #include "manager/clients/api/base/server_names.h"
 #include "manager/clients/api/vips/changes/vip_editing.h"
 #include "manager/clients/api/names/name_lookup.h"
+#include "manager/clients/api/names/vm_lookup.h"
 #include "manager/clients/api/vips/vip_move.h"
-#include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/shell/member_names.h"
 
 struct resolution {
@@ -27,6 +27,9 @@ struct resolution {
 	const char **text;
 	char label[PARAMETER_USAGE_BYTES]; // "--dip", or "DIP" for the operand DIP[:PORT]
 };
+
+// The names that were typed for VMs with both families, by the addresses that stand for them.
+static json_t *dual_stack_names;
 
 // Takes ownership of a JSON string, and returns its text, which lives as long as r->room.
 static const char *keep_text(const struct resolution *r, json_t *string)
@@ -54,6 +57,38 @@ static enum status report_failure(struct resolution *r, enum name_kind kind, con
 	return r->cli->context.dir[0] != '\0' && !isdigit((unsigned char)name[0]) ? status : STATUS_USAGE;
 }
 
+// Accepts the name of a VM that has an address of each family. The command gets the IPv4 address, and its operation the
+// name. A command without an operation, or one that goes through an agent, can take only one address.
+static bool take_both_families(struct resolution *r, const struct store *state, enum name_kind kind, const char *name,
+                               struct named_object *found)
+{
+	struct ip_addr dips[2];
+	const struct vm_scope in = { state, .prefers_running = kind == NAME_CLIENT || kind == NAME_DESTINATION };
+	if (r->cli->command->operation == nullptr || options_has(r->options, "--agent-socket") ||
+	    !vm_lookup_dual_stack(in, name, dips) || !vm_name_parse(name, &found->name))
+		return false;
+	found->addr = dips[0];
+	if (dual_stack_names == nullptr)
+		dual_stack_names = json_object();
+	for (size_t i = 0; i < countof(dips); i++)
+		json_object_set_new(dual_stack_names, IP_ADDR_TEXT(&dips[i]), json_string(name));
+	if (!r->cli->only_reads)
+		json_array_append_new(r->context.notes,
+		                      json_sprintf("%s: this applies to both addresses of %s, %s and %s", r->label, name,
+		                                   IP_ADDR_TEXT(&dips[0]), IP_ADDR_TEXT(&dips[1])));
+	return true;
+}
+
+void typed_names_restore(json_t *args)
+{
+	static const char *const keys[] = { "dip", "client", "source", "destination" };
+	for (size_t i = 0; i < countof(keys); i++) {
+		json_t *name = json_object_get(dual_stack_names, json_get_text(args, keys[i]));
+		if (name != nullptr)
+			json_object_set(args, keys[i], name);
+	}
+}
+
 static enum status look_up_name(struct resolution *r, enum name_kind kind, const char *name,
                                 struct named_object *ret_found)
 {
@@ -67,7 +102,7 @@ static enum status look_up_name(struct resolution *r, enum name_kind kind, const
 		const struct vip_config *vip = r->row->names_service ? vip_move_choose_family(&call) : nullptr;
 		if (vip != nullptr)
 			ret_found->addr = vip->vip;
-		else
+		else if (call.err.code != ERR_CONFLICT || !take_both_families(r, &call.state, kind, name, ret_found))
 			status = report_failure(r, kind, name, &call.err);
 	}
 	api_call_clear(&call);
@@ -108,13 +143,10 @@ static enum status resolve_host(struct resolution *r, enum name_kind kind)
 	const enum status status = look_up_name(r, kind, host.name, &found);
 	if (status != STATUS_DONE)
 		return status;
-	const size_t n_scheme = host.scheme[0] != '\0' ? strlen(host.scheme) + strlen("://") : 0;
-	const char *service = *r->text + n_scheme + strlen(host.name); // ":53/udp"
-	const bool needs_brackets = (n_scheme > 0 || service[0] != '\0') && !ip_addr_is_v4(&found.addr);
-	char text[ARG_TEXT_MAX];
-	text_format(text, sizeof text, needs_brackets ? "%.*s[%s]%s" : "%.*s%s%s", (int)n_scheme, *r->text,
-	            IP_ADDR_TEXT(&found.addr), service);
-	*r->text = keep_text(r, json_string_nocheck(text));
+	const char *typed = *r->text;
+	*r->text = keep_text(r, name_lookup_replace(typed, &host, &found.addr));
+	if (json_object_get(dual_stack_names, IP_ADDR_TEXT(&found.addr)) != nullptr)
+		json_object_set_new_nocheck(dual_stack_names, *r->text, json_string_nocheck(typed));
 	return STATUS_DONE;
 }
 
@@ -385,7 +417,8 @@ enum status typed_names_resolve(struct cli *cli, struct options *o, const char *
 			if (status == STATUS_DONE && *operand != nullptr)
 				status = visit_value(&r, passes[i], p, operand++);
 	}
-	print_warnings(r.context.notes);
+	for (size_t i = 0; i < json_array_size(r.context.notes); i++)
+		cli_complain("warning: %s", member_names_in(json_string_value(json_array_get(r.context.notes, i))));
 	json_decref(r.context.notes);
 	return status;
 }

@@ -9,6 +9,9 @@
 // Without a name it asks nobody. The new texts are strings in `room`, which is an array.
 NODISCARD enum status typed_names_resolve(struct cli *cli, struct options *o, const char **operands, json_t *room);
 
+// Puts the name of a VM that has both families back into an operation's arguments, so that it covers both addresses.
+void typed_names_restore(json_t *args);
+
 // Parses the value of --network, and looks up the network's tenant if none is given. A command calls it after it has
 // checked its other options, since their faults have another exit code.
 NODISCARD enum status typed_names_find_network(struct cli *cli, const char *text, struct network_name *ret_name);
