@@ -33,6 +33,7 @@
 // A set while it is read.
 struct intake {
 	struct config_set *set;
+	struct config_resolver *resolver;
 	bool is_new_cluster; // as census_check has it
 	bool is_full; // the documents are past a limit together, so no further file is read
 	struct census census; // of the documents in the set
@@ -357,13 +358,16 @@ static int add_part(const struct document_part *part, void *user, struct error *
 {
 	char got[JSON_DESCRIPTION_BYTES];
 	struct intake *in = user;
-	json_t *root = part->root;
 	const char *path = part->path;
 	const char *name = in->set->files[in->set->n_files - 1];
 	const char *slash = strrchr(name, '/');
 	memset(err, 0, sizeof *err);
 	if (++in->n_parts > FILE_PARTS_MAX)
 		return error_set(err, ERR_LIMIT, "the file has more than %d documents and lists", FILE_PARTS_MAX);
+	json_auto_t *root =
+		in->resolver != NULL ? in->resolver->resolve(in->resolver, part->root, err) : json_incref(part->root);
+	if (root == NULL)
+		return error_prefix(err, "%s", path);
 	if (is_group(root))
 		return add_group(in, root, path, err);
 	if (is_network(root))
@@ -528,6 +532,7 @@ struct reading {
 	void *user;
 	struct error *err;
 	struct intake *intake;
+	struct config_resolver *resolver;
 };
 
 static int go_on(const struct reading *r, int code)
@@ -612,7 +617,9 @@ static int count_all(const struct reading *r)
 
 static int read_all(struct reading r)
 {
-	struct intake in = { .set = r.set, .is_new_cluster = r.on_fault != NULL, .groups_by_tenant = json_object() };
+	struct intake in = {
+		.set = r.set, .resolver = r.resolver, .is_new_cluster = r.on_fault != NULL, .groups_by_tenant = json_object()
+	};
 	r.intake = &in;
 	int code = count_all(&r);
 	for (uint32_t i = 0; code == 0 && i < r.n_paths; i++)
@@ -620,10 +627,12 @@ static int read_all(struct reading r)
 	return finish_intake(&in, code, r.err);
 }
 
-int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set, struct error *err)
+int config_files_read(const char *const *paths, uint32_t n_paths, struct config_resolver *resolver,
+                      struct config_set *ret_set, struct error *err)
 {
 	struct config_set set = { 0 };
-	const int code = read_all((struct reading){ .set = &set, .paths = paths, .n_paths = n_paths, .err = err });
+	const int code =
+		read_all((struct reading){ .set = &set, .paths = paths, .n_paths = n_paths, .err = err, .resolver = resolver });
 	if (code == 0)
 		*ret_set = set;
 	else
@@ -631,11 +640,11 @@ int config_files_read(const char *const *paths, uint32_t n_paths, struct config_
 	return code;
 }
 
-void config_files_check(const char *const *paths, uint32_t n_paths, struct config_set *ret_set,
-                        config_fault_fn on_fault, void *user)
+void config_files_check(const char *const *paths, uint32_t n_paths, struct config_resolver *resolver,
+                        struct config_set *ret_set, config_fault_fn on_fault, void *user)
 {
 	struct error err = { 0 };
 	*ret_set = (struct config_set){ 0 };
-	if (read_all((struct reading){ ret_set, paths, n_paths, on_fault, user, &err, NULL }) != 0)
+	if (read_all((struct reading){ ret_set, paths, n_paths, on_fault, user, &err, NULL, resolver }) != 0)
 		on_fault(&err, user);
 }

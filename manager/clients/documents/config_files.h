@@ -53,14 +53,20 @@ struct config_set {
 
 #define LIMIT_CONFIG_SET_BYTES (64u << 20) // of a file
 
-// Reads files and directories. ERR_INVALID and others of JSON's, with the file and the field; on failure there is nothing to finish.
-NODISCARD int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set,
-                                struct error *err);
+// Returns the document with addresses in place of the names of VMs, for json_decref, or NULL with the reason in `err`.
+struct config_resolver {
+	json_t *(*resolve)(struct config_resolver *resolver, json_t *document, struct error *err);
+};
+
+// Reads files and directories. `resolver` may be NULL. ERR_INVALID and others of JSON's, with the file and the field;
+// on failure there is nothing to finish.
+NODISCARD int config_files_read(const char *const *paths, uint32_t n_paths, struct config_resolver *resolver,
+                                struct config_set *ret_set, struct error *err);
 
 // The same, going on behind each faulty file. *ret_set has what could be read.
 typedef void (*config_fault_fn)(const struct error *err, void *user);
-void config_files_check(const char *const *paths, uint32_t n_paths, struct config_set *ret_set,
-                        config_fault_fn on_fault, void *user);
+void config_files_check(const char *const *paths, uint32_t n_paths, struct config_resolver *resolver,
+                        struct config_set *ret_set, config_fault_fn on_fault, void *user);
 
 // The same from a text, as of one file of this name.
 NODISCARD int config_set_parse(const char *text, size_t n, const char *name, struct config_set *ret_set,

@@ -6,6 +6,7 @@
 #include "common/base/prose.h"
 #include "manager/clients/cli/vips/changes/apply_commands.h"
 #include "manager/clients/documents/config_diff.h"
+#include "manager/clients/api/names/document_names.h"
 #include "manager/clients/api/plan/plan.h"
 
 // Only the real cluster has pools and blocks.
@@ -52,6 +53,17 @@ static void note_fault(const struct error *err, void *faults)
 	json_array_append_new(faults, json_string(err->text));
 }
 
+struct stand_ins {
+	struct config_resolver resolver; // first
+	json_t *known;
+};
+
+static json_t *replace_names(struct config_resolver *resolver, json_t *document, struct error *err)
+{
+	json_t *known = ((struct stand_ins *)resolver)->known;
+	return document_names_any(document) ? document_names_resolve(nullptr, known, document, err) : json_incref(document);
+}
+
 enum status check_documents(struct cli *cli, const char *operand)
 {
 	const struct options *o = cli->options;
@@ -68,7 +80,10 @@ enum status check_documents(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	}
 	json_auto_t *faults = json_array();
-	config_files_check(paths, n, &set, note_fault, faults);
+	json_auto_t *names = json_object();
+	config_files_check(paths, n, &(struct stand_ins){ { replace_names }, names }.resolver, &set, note_fault, faults);
+	if (json_object_size(names) > 0)
+		cli_complain("warning: the documents name VMs, which only `anantactl apply --dry-run` can look up");
 	const uint32_t n_groups = set.groups.groups.n;
 	if (json_array_size(faults) == 0 && check_together(&set, &err) != 0)
 		note_fault(&err, faults);

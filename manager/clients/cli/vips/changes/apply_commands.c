@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "manager/clients/api/vips/changes/apply.h"
+#include "manager/clients/api/names/document_names.h"
 #include "manager/clients/api/plan/plan.h"
 #include "manager/clients/cli/shell/plan_print.h"
 #include "manager/clients/cli/vips/changes/apply_print.h"
@@ -46,13 +47,34 @@ void warn_of_documents(const struct config_set *set)
 		cli_complain("warning: %s", json_string_value(json_array_get(set->warnings, i)));
 }
 
-enum status read_documents(const struct cli *cli, struct config_set *ret_set)
+struct name_resolver {
+	struct config_resolver resolver; // first
+	struct cli *cli;
+	json_t *known;
+};
+
+// Connects only for a name, so that other faults of a document are reported without a site.
+static json_t *resolve_names(struct config_resolver *resolver, json_t *document, struct error *err)
+{
+	struct name_resolver *r = (struct name_resolver *)resolver;
+	if (!document_names_any(document))
+		return json_incref(document);
+	if (cli_connect(r->cli) == STATUS_DONE)
+		return document_names_resolve(r->cli->client, r->known, document, err);
+	error_set(err, ERR_INVALID, "a backend is not an IP address, and only a site can look up its name");
+	return NULL;
+}
+
+enum status read_documents(struct cli *cli, struct config_set *ret_set)
 {
 	const struct options *o = cli->options;
 	struct error err = { 0 };
 	*ret_set = (struct config_set){ 0 };
-	if (config_files_read(o->files, o->n_files, ret_set, &err) != 0)
-		return complain(&err);
+	json_auto_t *known = json_object();
+	struct name_resolver names = { { resolve_names }, cli, known };
+	if (config_files_read(o->files, o->n_files, &names.resolver, ret_set, &err) != 0)
+		return error_row(&err)->exit_code == STATUS_UNREACHABLE && cli->client != NULL ? cli_report(&err)
+		                                                                               : complain(&err);
 	warn_of_documents(ret_set);
 	if (!options_has(o, "--prune"))
 		return STATUS_DONE;

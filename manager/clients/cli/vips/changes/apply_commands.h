@@ -14,7 +14,7 @@ NODISCARD enum status read_scope(const struct cli *cli,
                                  struct config_scope *scope); // --tenant, --owner, --selector and --prune
 
 // What -f names. On failure there is nothing to finish.
-NODISCARD enum status read_documents(const struct cli *cli, struct config_set *ret_set);
+NODISCARD enum status read_documents(struct cli *cli, struct config_set *ret_set);
 enum status apply_set(struct cli *cli, const struct config_set *set); // or plans it. It takes the set
 enum status report_plan(const struct cli *cli, json_t *result); // prints only its "plan". It takes the result
 void warn_of_documents(const struct config_set *set); // names ignored files and doubtful values

@@ -96,7 +96,7 @@ static void check_files(const struct store *s)
 	make_dir();
 	ck_assert_msg(config_files_write(s, (struct export_extent){ 0 }, dir, &n_files, &err) == 0, "%s", err.text);
 	ck_assert_uint_eq(n_files, s->vips.n + s->has_settings);
-	int code = config_files_read(paths, 1, &set, &err);
+	int code = config_files_read(paths, 1, NULL, &set, &err);
 	if (n_files == 0) {
 		ck_assert_int_eq(code, ERR_INVALID);
 	} else {
@@ -200,7 +200,7 @@ START_TEST(a_vip_that_is_in_two_files_is_refused_with_both_names)
 		fputs(V("1"), file);
 		fclose(file);
 	}
-	ck_assert_int_eq(config_files_read(paths, 1, &set, &err), ERR_INVALID);
+	ck_assert_int_eq(config_files_read(paths, 1, NULL, &set, &err), ERR_INVALID);
 	ck_assert_msg(strstr(err.text, "b.json: vip 203.0.113.1 is in ") != NULL &&
 	                  strstr(err.text, "a.json already") != NULL,
 	              "%s", err.text);
@@ -379,7 +379,7 @@ START_TEST(thousands_of_vips_may_share_an_anchor_up_to_the_size_of_a_transaction
 	ck_assert(file != NULL && fputs(repeat(first, "- {<<: *v, vip: '2001:db8::@'}\n", 5000, ""), file) >= 0 &&
 	          fclose(file) == 0);
 	free(first);
-	ck_assert_int_eq(config_files_read(paths, 2, &set, &err), ERR_LIMIT);
+	ck_assert_int_eq(config_files_read(paths, 2, NULL, &set, &err), ERR_LIMIT);
 	ck_assert_msg(strstr(err.text, "more than 128 MiB of documents") != NULL, "%s", err.text);
 	remove_dir();
 }
@@ -420,7 +420,7 @@ START_TEST(the_files_of_a_directory_are_counted_together)
 		ck_assert(file != NULL && fputs(repeat("", "{\"rules\":1}", i == 0 ? LIMIT_GROUPS : 1, ""), file) >= 0 &&
 		          fclose(file) == 0);
 	}
-	ck_assert_int_eq(config_files_read((const char *[]){ dir }, 1, &set, &err), ERR_LIMIT);
+	ck_assert_int_eq(config_files_read((const char *[]){ dir }, 1, NULL, &set, &err), ERR_LIMIT);
 	remove_dir();
 }
 END_TEST

@@ -405,11 +405,11 @@ START_TEST(a_file_of_100_MB_is_refused_at_once)
 	int fd = mkstemp(path);
 	ck_assert_int_ge(fd, 0);
 	ck_assert_int_eq(ftruncate(fd, 100 << 20), 0);
-	ck_assert_int_eq(config_files_read((const char *[]){ path }, 1, &set, &err), ERR_LIMIT);
+	ck_assert_int_eq(config_files_read((const char *[]){ path }, 1, NULL, &set, &err), ERR_LIMIT);
 	ck_assert_msg(strstr(err.text, "larger than 64 MiB") != NULL, "%s", err.text);
 	unlink(path);
 	close(fd);
-	ck_assert_int_eq(config_files_read((const char *[]){ "/nowhere/vip.json" }, 1, &set, &err), ERR_IO);
+	ck_assert_int_eq(config_files_read((const char *[]){ "/nowhere/vip.json" }, 1, NULL, &set, &err), ERR_IO);
 	ck_assert_str_eq(err.text, "/nowhere/vip.json: No such file or directory");
 }
 END_TEST
