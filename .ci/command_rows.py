@@ -7,7 +7,7 @@ from sentences import SEARCH, arguments
 
 FOLDER = "manager/clients/cli/"
 # They print the help, or look a command up by what was typed.
-WORD_READERS = tuple(FOLDER + "shell/" + name for name in ("completion.c", "dispatch.c", "help.c", "options.c", "other_words.c"))
+WORD_READERS = tuple(FOLDER + "shell/" + name for name in ("completion.c", "dispatch.c", "help.c", "option_places.c", "options.c", "other_words.c"))
 ROW = re.compile(r'\b(?:OPTION|FLAG)\("(--[a-z-]+)"')
 # A text that is an option's name and nothing else.
 OPTION_NAME = re.compile(r'"(--[a-z][a-z-]*)"')

@@ -18,6 +18,7 @@
 #include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/cli/shell/connection_use.h"
 #include "manager/clients/cli/shell/member_names.h"
+#include "manager/clients/cli/shell/option_places.h"
 #include "manager/clients/cli/shell/root_certificate.h"
 #include "manager/clients/cli/shell/table.h"
 #include "manager/clients/documents/yaml_print.h"
@@ -48,7 +49,8 @@ void cli_complain(const char *format, ...)
 enum status cli_report(const struct error *err)
 {
 	bool is_about_managers = err->code == ERR_UNAVAILABLE;
-	cli_complain("%s%s", member_names_in(err->text), is_about_managers ? "; see `anantactl cluster status`" : "");
+	cli_complain("%s%s%s", member_names_in(err->text), option_places_explain(error_option_word(err->option)),
+	             is_about_managers ? "; see `anantactl cluster status`" : "");
 	return (enum status)error_row(err)->exit_code;
 }
 

@@ -11,6 +11,7 @@
 #include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/help.h"
 #include "manager/clients/cli/shell/member_names.h"
+#include "manager/clients/cli/shell/option_places.h"
 #include "manager/clients/cli/shell/option_values.h"
 #include "manager/clients/cli/shell/other_words.h"
 #include "manager/clients/cli/shell/terminal.h"
@@ -238,6 +239,7 @@ static const struct parameter *find_like_option(const struct parameter *rows, co
 static enum status refuse_option(const struct command *c, const char *option, const char *complaint)
 {
 	int rating = 0;
+	char commands[ERROR_TEXT_BYTES];
 	const struct parameter *like = nullptr;
 	if (option[0] != '\0') {
 		like = find_like_option(c != nullptr ? c->options : nullptr, option + strlen("--"), nullptr, &rating);
@@ -248,6 +250,13 @@ static enum status refuse_option(const struct command *c, const char *option, co
 	else if (c != nullptr && option[0] != '\0' && strstr(c->example, " set ") != nullptr &&
 	         strchr(c->example, '=') != nullptr)
 		cli_complain("%s; set a field as in `anantactl %s`", complaint, c->example);
+	else if (c != nullptr && option[0] != '\0' &&
+	         other_words_suggest(dispatch_table, (const char *[]){ c->noun, option + strlen("--"), nullptr },
+	                             commands) &&
+	         strchr(commands, '=') != nullptr)
+		cli_complain("%s; set it with `anantactl %s`", complaint, commands);
+	else if (c != nullptr && option_places_list(dispatch_table, option, c->noun, commands) == 1)
+		cli_complain("%s, but of %s; try `anantactl %s --help`", complaint, commands, COMMAND_NAME_TEXT(c));
 	else if (c != nullptr)
 		cli_complain("%s; try `anantactl %s --help`", complaint, COMMAND_NAME_TEXT(c));
 	else
@@ -339,10 +348,15 @@ static enum status check_options(const struct command *c, const struct options *
 		}
 	}
 	EACH_PARAMETER (p, c->options) {
-		if (p->presence == REQUIRED && !options_has(o, p->name)) {
+		if (p->presence != REQUIRED || options_has(o, p->name))
+			continue;
+		const char *object = c->operands != nullptr ? o->operands[2] : nullptr;
+		if (strcmp(p->name, "--to") == 0 && find_exactly(c->noun, "history") != nullptr)
+			cli_complain("%s: --to N is missing; `anantactl %s history%s%.130s` lists the versions", name, c->noun,
+			             object != nullptr ? " " : "", object != nullptr ? object : "");
+		else
 			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, parameter_usage(p, text), name);
-			return STATUS_USAGE;
-		}
+		return STATUS_USAGE;
 	}
 	if (!list_missing_choice(c, o, text, sizeof text))
 		return STATUS_DONE;
@@ -396,6 +410,7 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	if (check_options(c, o) != STATUS_DONE || check_operands(c, operands) != STATUS_DONE)
 		return STATUS_USAGE;
 	unused_input_warn(c, o, operands);
+	option_places_begin(dispatch_table, c);
 	struct cli cli = { .options = &resolved,
 		               .command = c,
 		               .args = json_object(),

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 
 #include "common/base/text.h"
+#include "common/model/fields.h"
+#include "manager/clients/api/names/named_run.h"
 #include "manager/clients/api/table/operations.h"
 #include "manager/clients/cli/shell/dispatch.h"
 #include "tests/support/suite.h"
@@ -439,8 +441,223 @@ START_TEST(a_name_of_several_addresses_needs_something_that_tells_them_apart)
 	CHECK_RUN("ctl vm stop bank/web1 host1", 0, "10.1.1.12 stopped");
 	CHECK_RUN("ctl host detach host1 --dip web1", 2, "2 DIPs"); // a second run would delete the stopped one
 	CHECK_RUN("ctl vm start shop/web1 host1 --dip fd00:1::11 --interface vm1", 0, "attached");
-	CHECK_RUN("ctl dip set shop/web1 --groups ssh", 2, "10.1.1.11", "fd00:1::11");
-	CHECK_RUN("ctl vm stop shop/web1 host1", 2, "10.1.1.11", "fd00:1::11");
+	CHECK_RUN("ctl vm start shop/web1 host1 --dip 10.1.1.13 --interface vm1", 0, "attached");
+	CHECK_RUN("ctl dip set shop/web1 --groups ssh", 2, "10.1.1.11", "10.1.1.13");
+	CHECK_RUN("ctl vm stop shop/web1 host1", 2, "10.1.1.11", "10.1.1.13");
+	end();
+}
+END_TEST
+
+// ---- operations, documents and both families ----
+
+#define BACKENDS(a, b)                                                                                   \
+	"`endpoints`:[{`name`:`web`,`protocol`:`tcp`,`port`:80,`dips`:[{`dip`:`" a "`,`port`:80},{`dip`:`" b \
+	"`,`port`:80}]}]"
+
+// web1 and web2 have both families, and serve the VIPs web and web6.
+static void begin_with_both_families(void)
+{
+	begin();
+	CHECK_RUN("ctl vm start shop/web2 host1 --dip 10.1.1.12 --interface vm3 && "
+	          "ctl vm start shop/web1 host1 --dip fd00:1::11 --interface vm1 && "
+	          "ctl vm start shop/web2 host1 --dip fd00:1::12 --interface vm3 && ctl vip add-backend web web2",
+	          0, "added");
+	CHECK_RUN(APPLY("{`name`:`web6`,`tenant`:`shop`,`vip`:`2001:db8::10`," BACKENDS("web1", "web2") "}"), 0, "");
+}
+
+// Runs an operation as the gateway does. Returns its result or its error as a text, which the caller frees.
+static char *run_operation(const struct operation *op, json_t *args)
+{
+	const struct client_config managers = { .credentials = cluster.operator_credentials };
+	struct api_call call = { .client = cluster.client, .managers = &managers };
+	json_t *result = nullptr;
+	if (named_check(op, args, &call.err) != 0 || named_run(op, &call, args, &result) != 0)
+		result = json_pack("{s:s}", "error", call.err.text);
+	char *text = json_dumps(result, JSON_COMPACT);
+	json_decref(result);
+	json_decref(args);
+	return text;
+}
+
+static json_t *parse_quoted(const char *text)
+{
+	char *own = strdup(text);
+	for (char *c = own; (c = strchr(c, '`')) != nullptr;)
+		*c = '"';
+	json_t *value = json_loads(own, 0, nullptr);
+	ck_assert_msg(value != nullptr, "%s", own);
+	free(own);
+	return value;
+}
+
+#define CHECK_OPERATION(name, args, wanted)                                     \
+	do {                                                                        \
+		char *got_ = run_operation(operation_lookup(name), parse_quoted(args)); \
+		ck_assert_msg(strstr(got_, wanted) != nullptr, "%s: %s", name, got_);   \
+		free(got_);                                                             \
+	} while (0)
+
+// An address argument takes a VM's name, unless it is a VIP, a new address or a tunnel's end.
+static bool takes_vm(const struct argument *a)
+{
+	if (a->type == ARG_ADDRESS)
+		return strcmp(a->name, "vip") != 0 && strcmp(a->name, "address") != 0 && strcmp(a->name, "via") != 0;
+	return strcmp(a->name, "dip") == 0 || strstr(a->text, "ADDRESS:PORT") != nullptr ||
+	       strcmp(a->name, "client") == 0 || strcmp(a->name, "destination") == 0;
+}
+
+static char *run_with_value(const struct operation *op, const struct argument *tried, const char *value)
+{
+	json_auto_t *usual = parse_quoted("{`vip`:`web`,`host`:`host1`,`vm`:`web1`,`interface`:`vm1`,`between`:[`web1`],"
+	                                  "`source`:`10.1.1.11`,`destination`:`web`}");
+	json_t *args = json_pack("{s:s}", tried->name, value);
+	for (const struct argument *a = op->arguments; a->name != nullptr; a++) {
+		if (a != tried && (a->is_required || a->place == IN_PATH))
+			json_object_set(args, a->name, json_object_get(usual, a->name));
+		if (strcmp(a->name, "dry_run") == 0)
+			json_object_set_new(args, a->name, json_true());
+	}
+	return run_operation(op, args);
+}
+
+START_TEST(every_operation_takes_every_spelling_of_a_vm)
+{
+	uint32_t n = 0;
+	begin();
+	for (const struct api_area *const *area = api_areas; *area != nullptr; area++)
+		for (const struct operation *op = (*area)->operations; op->name != nullptr; op++)
+			for (const struct argument *a = op->arguments; a != nullptr && a->name != nullptr; a++) {
+				if (!takes_vm(a))
+					continue;
+				char *first = run_with_value(op, a, worlds[0][DIP][0]);
+				ck_assert_msg(strstr(first, "is missing") == nullptr, "%s: %s", op->name, first);
+				for (const char *const *other = worlds[0][DIP] + 1; *other != nullptr; other++) {
+					char *got = run_with_value(op, a, *other);
+					ck_assert_msg(strcmp(got, first) == 0, "%s, %s=%s: %s, not %s", op->name, a->name, *other, got,
+					              first);
+					free(got);
+				}
+				free(first);
+				n++;
+			}
+	ck_assert_uint_ge(n, 24);
+	end();
+}
+END_TEST
+
+START_TEST(every_command_takes_the_name_of_a_vm_with_both_families)
+{
+	char line[LINE_BYTES];
+	uint32_t n = 0;
+	begin_with_both_families();
+	setenv("X", "web1", 1);
+	EACH_COMMAND (c, dispatch_table) {
+		const struct parameter *const lists[] = { c->operands, c->options };
+		for (size_t i = 0; i < 2 && strcmp(c->noun, "check") != 0; i++)
+			EACH_PARAMETER (p, lists[i]) {
+				if ((kind_of(p) != DIP && kind_of(p) != VM) || is_shared_address(p) || strcmp(c->noun, "capture") == 0)
+					continue;
+				make_line(c, p, 0, line);
+				(void)ctl_run(line);
+				ck_assert_msg(strstr(ctl_output, "DIPs have the name") == nullptr, "%s: %s", line, ctl_output);
+				n++;
+			}
+	}
+	ck_assert_uint_ge(n, 20);
+	end();
+}
+END_TEST
+
+START_TEST(a_name_covers_both_families_or_changes_nothing)
+{
+	begin_with_both_families();
+	CHECK_RUN("ctl dip drain web1 --vip web6 && ctl dip undrain web1", 0, "fd00:1::11 undrained");
+	CHECK_RUN("ctl dip drain web1", 0, "10.1.1.11 and fd00:1::11");
+	CHECK_RUN("ctl dip undrain 10.1.1.11 && ctl dip undrain fd00:1::11", 0, "fd00:1::11 undrained");
+	CHECK_RUN("ctl dip drain fd00:1::12 && ctl dip drain web1", 1, "fd00:1::11 is the last backend");
+	CHECK_RUN("ctl dip undrain 10.1.1.11", 1, "is not drained");
+	CHECK_OPERATION("address.progress", "{`dip`:`web2`}", "\"dip\":\"fd00:1::12\"");
+	CHECK_OPERATION("address.show", "{`dip`:`web1`}", "[\"203.0.113.10\",\"2001:db8::10\"]");
+	CHECK_RUN("echo \"<$(ctl connection list --dip web1:80 2>&1 | grep -c missing)>\"", 0, "<1>");
+	CHECK_OPERATION("vip.list", "{`dip`:`web1`}", "2001:db8::10");
+	CHECK_OPERATION("vip.list", "{`dip`:`web1`,`limit`:1}", "\"next\":\"203.0.113.11\"");
+	CHECK_OPERATION("vip.list", "{`dip`:`web1`,`limit`:1,`cursor`:`203.0.113.11`}", "\"next\":\"~2001:db8::11\"");
+	CHECK_OPERATION("vip.list", "{`dip`:`web1`,`limit`:1,`cursor`:`~2001:db8::11`}", "\"items\":[],\"next\":null");
+	CHECK_OPERATION("vip.remove_backend", "{`vip`:`web6`,`dip`:`web2`}", "removed");
+	CHECK_RUN("ctl vm stop web1 host1 >/dev/null && echo \"<$(ctl dip list | grep -c 'web1.*stopped')>\"", 0, "<2>");
+	CHECK_RUN("ctl host detach host1 --dip web1 && ctl dip show web1", 2, "no VM or server is called");
+	end();
+}
+END_TEST
+
+// Counts the fields of a document that hold addresses.
+static uint32_t count_address_fields(const struct record *r)
+{
+	uint32_t n = 0;
+	for (const struct field *f = r->fields; f < r->fields + r->n_fields; f++)
+		if (f->name != nullptr && (f->type == FIELD_ADDR || f->type == FIELD_ADDRS))
+			n++;
+		else if (f->name != nullptr && f->record != nullptr)
+			n += count_address_fields(f->record);
+	return n;
+}
+
+#define NAMED_VIP(place, rest) "{`name`:`new`,`tenant`:`shop`," place "," rest "}"
+
+START_TEST(a_document_takes_a_name_in_each_field_for_a_vm)
+{
+	begin_with_both_families();
+	ck_assert_uint_eq(count_address_fields(&vip_record), 4); // the VIP itself, and the three below
+	ck_assert_uint_eq(count_address_fields(&network_route_record), 1);
+	CHECK_RUN("ctl vip show web6 -o json", 0, "\"dip\": \"fd00:1::11\"", "\"dip\": \"fd00:1::12\"");
+	CHECK_RUN(APPLY(NAMED_VIP("`vip`:`203.0.113.20`", "`snat`:{`dips`:[`web1@shop`]}")) " && ctl vip show new -o json",
+	          0, "\"10.1.1.11\"");
+	CHECK_OPERATION("vip.put", "{`vip`:`2001:db8::21`,`document`:{`tenant`:`shop`,`vm`:{`dip`:`web2`}}}", "applied");
+	CHECK_RUN("ctl vip show 2001:db8::21 -o json", 0, "fd00:1::12");
+	CHECK_OPERATION("vip.put", "{`vip`:`web6@shop`,`document`:{" BACKENDS("web1", "web2") "}}", "unchanged");
+	CHECK_OPERATION("transaction.apply",
+	                "{`vips`:[{`name`:`db`,`tenant`:`shop`,`in`:`prod`,`private`:`172.20.0.9`," ENDPOINT("db1") "}]}",
+	                "\"unchanged\":1");
+	CHECK_RUN(APPLY("{`network`:`prod`,`tenant`:`shop`,`subnets`:[`172.20.0.0/24`],`routes`:[{`prefix`:`192.168.0.0/"
+	                "24`,`via`:`db1`}]}") " && ctl network show prod -o json",
+	          0, "\"via\": \"172.20.0.2\"");
+	CHECK_RUN(APPLY(NAMED_VIP("`vip`:`203.0.113.20`", BACKENDS("web1", "web9"))), 2,
+	          "endpoints[0].dips[1].dip: no VM or server is called \"web9\"");
+	CHECK_RUN(APPLY(NAMED_VIP("`vip`:`203.0.113.20`", ENDPOINT("db1"))), 2, "is in a private network");
+	CHECK_RUN(APPLY(NAMED_VIP("`in`:`prod`,`private`:`auto`", ENDPOINT("web1"))), 2, "not in network prod");
+	CHECK_RUN("ctl vip show web6 -o json | sed 's/fd00:1::1/web/' | ANANTA_MANAGERS= ctl vip check -", 0, "no fault",
+	          "the documents name VMs");
+	end();
+}
+END_TEST
+
+START_TEST(a_tenant_resolves_only_the_names_that_it_may_see)
+{
+	char path[96];
+	begin_with_both_families();
+	CHECK_RUN("ctl vm start bank/web2 host1 --dip 10.1.1.22 --interface vm4 && "
+	          "ctl grant set tenant/bank --tenants bank --verbs read,apply --vip-prefixes 203.0.113.0/24",
+	          0, "");
+	text_format(path, sizeof path, "%s/bank", cluster.dir);
+	test_pki_write(path, "tenant/bank");
+	setenv("ANANTA_TLS", path, 1);
+	CHECK_RUN("ctl dip show web2", 0, "10.1.1.22");
+	CHECK_RUN("ctl dip show shop/web1", 2, "no VM or server is called");
+	CHECK_RUN(APPLY("{`tenant`:`shop`,`vip`:`203.0.113.30`," ENDPOINT("web1") "}"), 2, "no VM or server is called");
+	CHECK_RUN(APPLY("{`tenant`:`bank`,`vip`:`203.0.113.30`," ENDPOINT("web2") "}") " && ctl vip show 203.0.113.30", 0,
+	          "10.1.1.22");
+	end();
+}
+END_TEST
+
+START_TEST(advice_names_the_commands_that_have_its_option)
+{
+	begin();
+	CHECK_RUN("ctl pool create default 203.0.113.64/26 --tenants '*' && ctl vip reserve a@shop --address 203.0.113.65 "
+	          "&& ctl vip delete a",
+	          0, "deleted");
+	CHECK_RUN("ctl vip give 203.0.113.65 web1", 1, "`vip give` lacks --take-over", "`vip apply`");
+	CHECK_RUN(APPLY("{`tenant`:`shop`,`vip`:`203.0.113.65`," ENDPOINT("web1") "}"), 1, "with --take-over\n");
 	end();
 }
 END_TEST
@@ -503,7 +720,11 @@ START_TEST(a_document_may_repeat_its_own_tenant_in_a_name)
 }
 END_TEST
 
-SUITE_MAIN("names", every_command_takes_every_spelling_of_a_server, every_argument_that_names_a_server_takes_an_address,
+SUITE_MAIN("names", every_operation_takes_every_spelling_of_a_vm,
+           every_command_takes_the_name_of_a_vm_with_both_families, a_name_covers_both_families_or_changes_nothing,
+           a_document_takes_a_name_in_each_field_for_a_vm, a_tenant_resolves_only_the_names_that_it_may_see,
+           advice_names_the_commands_that_have_its_option, every_command_takes_every_spelling_of_a_server,
+           every_argument_that_names_a_server_takes_an_address,
            an_operation_and_a_document_take_a_server_by_its_address,
            a_server_that_is_named_like_an_address_keeps_that_name, a_vip_in_a_network_hears_the_real_cause,
            the_list_of_vms_has_each_vm_once, every_command_takes_every_spelling_of_a_vip,
