@@ -16,12 +16,53 @@
 #define REMOVES "delete|remove|rm|del|deregister|destroy|release"
 #define CHANGES_WORDS "set|update|modify|patch|change"
 
+#define ALONE(words) words, words // each of them is a whole command
+
 // The first row that fits counts. A row without verbs stands for all commands of our noun.
 static const struct {
 	const char *nouns;
 	const char *verbs;
 	const char *ours;
 } nouns[] = {
+	{ "vip|service|svc", "drain|maint|cordon", "dip drain BACKEND --vip VIP" },
+	{ "vip|service|svc", "undrain|ready|uncordon", "dip undrain BACKEND --vip VIP" },
+	{ "vip|dip", "add backend|add server|add dip|add vm|dip add", "vip add-backend" },
+	{ "vip|dip", "remove backend|remove server|del server|dip remove|dip delete", "vip remove-backend" },
+	{ ALONE("add server"), "vip add-backend" }, // HAProxy's servers are backends
+	{ ALONE("del server"), "vip remove-backend" },
+	{ ALONE("disable server|vm drain"), "dip drain" },
+	{ ALONE("enable server|vm undrain"), "dip undrain" },
+	{ "vip|rollout", "status|state|health|stat|stats|backends|servers", "vip show" },
+	{ "vip", "disable|down|stop|withdraw", "vip blackhole" },
+	{ "vip", "enable|up|start|announce", "vip restore" },
+	{ "vip", "rename", "vip set VIP name=NAME --take-over" },
+	{ "vip", "connections|sessions|flows", "connection list --vip VIP" },
+	{ "vip", "log|logs|events", "events --vip VIP" },
+	{ "vip|rollout", "undo|revert", "vip rollback VIP --to N" },
+	{ "rollout", "history", "vip history" },
+	{ "server|weight|" BACKENDS, "weight", "vip add-backend VIP BACKEND --weight N" },
+	{ "set server", "state", "dip drain" },
+	{ "vm|backend", "show|health|status", "dip show" },
+	{ "server", "show|status", "server list" },
+	{ "server", "reboot|maint|maintenance", "server drain" },
+	{ "vip", "sticky|persistent|persistence|affinity", "vip set VIP affinity=client" },
+	{ "vip", "ratelimit|rate limit|limit", "vip set VIP limits.pps=N" },
+	{ "vip", "priority|master|prefer", "vip set VIP --prefer SERVER" },
+	{ "probe", ADDS "|" CHANGES_WORDS, "vip set VIP --probe TYPE" },
+	{ "cluster|leader|manager", "failover|switchover|switch|promote|stepdown", "cluster transfer" },
+	{ "cluster", "save|dump|snapshot", "cluster backup" },
+	{ "group|firewall|fw|sg", "allow|deny|block", "group set" },
+	{ ALONE("failover|switchover|promote|demote|switch"), "vip move VIP --to SERVER" },
+	{ ALONE("expose|publish"), "vip create NAME --port PORT --to BACKEND" },
+	{ ALONE("show sess"), "connection list" },
+	{ ALONE("get events"), "events" },
+	{ ALONE("scale"), "vip add-backend" },
+	{ ALONE("deny|block|ban"), "vip set VIP deny+=PREFIX" },
+	{ ALONE("allow"), "vip set VIP allow+=PREFIX" },
+	{ ALONE("trace|traceroute|why|simulate|debug"), "explain CLIENT VIP:PORT" },
+	{ ALONE("test|ping|curl"), "check VIP:PORT" },
+	{ ALONE("save|dump"), "export" },
+	{ ALONE("validate|lint|configtest"), "vip check FILE" },
 	{ "target group", nullptr, "vip" },
 	{ BACKENDS, ADDS "|" CHANGES_WORDS, "vip add-backend" },
 	{ BACKENDS, REMOVES, "vip remove-backend" },
@@ -44,12 +85,13 @@ static const struct {
 	{ "project|namespace|ns|quota", nullptr, "tenant" },
 	{ "ippool|ipaddresspool", nullptr, "pool" },
 	{ "nat|masquerade", nullptr, "snat" },
-	{ "conntrack|conn|session", nullptr, "connection" },
+	{ "conntrack|conn|connection|session|flow", nullptr, "connection" },
 	{ "site|manager", nullptr, "cluster" },
 	{ "config|configuration", nullptr, "settings" },
 	{ "cert|certificate", nullptr, "pki" },
 	{ "log", nullptr, "events" },
 	{ "stat", nullptr, "top" },
+	{ "health", nullptr, "status" },
 	{ "tcpdump", nullptr, "capture" },
 };
 
@@ -73,9 +115,11 @@ static const char *const options[][2] = {
 	{ "tenant", "namespace|project" },
 	{ "output", "format|json|yaml" },
 	{ "yes", "force|assume-yes" },
-	{ "to", "backend|backends|member|members|target|targets|real-server" },
+	{ "to", "backend|backends|member|members|target|targets|real-server|server|servers|to-revision" },
 	{ "port", "protocol-port|listener" },
-	{ "probe", "health-check|healthcheck|monitor" },
+	{ "probe", "check|health-check|healthcheck|monitor" },
+	{ "prefer", "priority" },
+	{ "address", "vip|virtual-ip" },
 	{ "balance", "scheduler|algorithm|lb-algorithm" },
 	{ "groups", "security-group|security-groups" },
 	{ "subnet", "cidr|cidr-block|subnet-range" },
