@@ -171,7 +171,7 @@ START_TEST(the_list_has_the_connections_of_the_hosts_that_match_up_to_its_limit)
 	begin();
 	hosts[2].first.as_is = true;
 	expect(LIST "--vip " VIP ":80/tcp --client 198.51.100.0/24 | tr -s ' '", 0,
-	       "PROTOCOL DIRECTION REMOTE VIP DIP STATE IDLE HOST BACKEND-SEES\n"
+	       "PROTOCOL DIRECTION REMOTE VIP BACKEND STATE IDLE HOST BACKEND-SEES\n"
 	       "tcp inbound 198.51.100.7:4000 " VIP ":80 10.1.1.11:8080 established 7s host1 -\n"
 	       "tcp inbound 198.51.100.7:4000 " VIP ":80 10.1.2.11:8080 established 7s host2 198.51.100.7:4000->" VIP);
 	const struct connections_request *r = &hosts[1].request;

@@ -46,7 +46,7 @@ static void print_omissions(const json_t *result)
 static void print_connections(const json_t *result)
 {
 	const json_t *connections = json_object_get(result, "connections");
-	struct table *t = table_create("PROTOCOL DIRECTION REMOTE VIP DIP STATE <IDLE HOST ?BACKEND-SEES");
+	struct table *t = table_create("PROTOCOL DIRECTION REMOTE VIP BACKEND STATE <IDLE HOST ?BACKEND-SEES");
 	for (size_t i = 0; i < json_array_size(connections); i++) {
 		char idle[24];
 		const json_t *c = json_array_get(connections, i);

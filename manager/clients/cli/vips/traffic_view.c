@@ -33,9 +33,10 @@ static void print_endpoints(const json_t *endpoints)
 		for (size_t k = 0; k < json_array_size(dips); k++)
 			add_row(rows, json_array_get(dips, k), "name", json_incref(json_object_get(e, "name")));
 	}
-	print_table("CONNECTIONS=name @DIP <BEGUN <COMPLETED <REFUSED <UNANSWERED <INCOMPLETE <DENIED <LIMITED <OPEN",
-	            rows);
-	print_table("TRAFFIC=name @DIP " VOLUME_TITLES " <HANDSHAKE-P50-US <P99-US=handshake_p99_us", rows);
+	print_table(
+		"CONNECTIONS=name @BACKEND=dip <BEGUN <COMPLETED <REFUSED <UNANSWERED <INCOMPLETE <DENIED <LIMITED <OPEN",
+		rows);
+	print_table("TRAFFIC=name @BACKEND=dip " VOLUME_TITLES " <HANDSHAKE-P50-US <P99-US=handshake_p99_us", rows);
 }
 
 static double get_real(const json_t *object, const char *field)
@@ -71,7 +72,7 @@ static void print_loads(const json_t *endpoints)
 	json_auto_t *rows = json_array();
 	for (size_t i = 0; i < json_array_size(endpoints); i++)
 		add_loads(rows, json_array_get(endpoints, i));
-	print_table("BALANCE=name @DIP <PASSED <PASSED-SHARE=share <TAKEN <LOAD RELATIVE-LOAD=bar", rows);
+	print_table("BALANCE=name @BACKEND=dip <PASSED <PASSED-SHARE=share <TAKEN <LOAD RELATIVE-LOAD=bar", rows);
 }
 
 static void print_findings(const char *title, const json_t *list)

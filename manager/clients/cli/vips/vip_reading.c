@@ -47,8 +47,9 @@ static void add_row(json_t *vip, void *user)
 
 static enum status print_table(struct cli *cli, struct listing *l)
 {
-	l->tables[0] = table_create("@VIP TENANT ENDPOINTS=ports <DIPS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
-	l->tables[1] = table_create("@VIP TENANT NAME ENDPOINTS=ports <DIPS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
+	l->tables[0] = table_create("@VIP TENANT ENDPOINTS=ports <BACKENDS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
+	l->tables[1] =
+		table_create("@VIP TENANT NAME ENDPOINTS=ports <BACKENDS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
 	const enum status status = cli_walk(cli, "vip.list", l->args, add_row, l);
 	if (status == STATUS_DONE)
 		table_print(l->tables[l->has_names], stdout);

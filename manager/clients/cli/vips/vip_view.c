@@ -174,8 +174,8 @@ static bool lists_a_server(const json_t *endpoints)
 	return false;
 }
 
-#define DIP_TITLES(vm)                                                                                \
-	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @DIP <DIP-PORT=port <WEIGHT ?ROLE HOST " vm \
+#define DIP_TITLES(vm)                                                                                            \
+	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @BACKEND=dip <BACKEND-PORT=port <WEIGHT ?ROLE HOST " vm \
 	" DRAINED=drained_since ~HEALTH=health_text"
 
 static void print_dips(const json_t *endpoints)
@@ -265,8 +265,8 @@ static void print_generations(const json_t *endpoints)
 	bool has_by_client = false;
 	for (size_t i = 0; i < json_array_size(rows); i++)
 		has_by_client |= get_unsigned(json_array_get(rows, i), "by_client") > 0;
-	print_paragraph(has_by_client ? "ENDPOINT <GENERATIONS=count <BY-CLIENT SINCE <DIPS <EARLIER OLDEST-GOES"
-	                              : "ENDPOINT <GENERATIONS=count SINCE <DIPS <EARLIER OLDEST-GOES",
+	print_paragraph(has_by_client ? "ENDPOINT <GENERATIONS=count <BY-CLIENT SINCE <BACKENDS=dips <EARLIER OLDEST-GOES"
+	                              : "ENDPOINT <GENERATIONS=count SINCE <BACKENDS=dips <EARLIER OLDEST-GOES",
 	                json_incref(rows));
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		const json_t *row = json_array_get(rows, i);

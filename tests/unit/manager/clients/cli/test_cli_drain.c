@@ -386,13 +386,13 @@ START_TEST(a_vip_shows_its_drained_dips_and_its_generations)
 	played_begin(on_message);
 	CHECK_RUN("ctl vip show 203.0.113.10", 0, "vip      203.0.113.10\ntenant   shop\ndrain_s  3600\n\n",
 	          "WEIGHT  HOST   VM   DRAINED                   HEALTH\n",
-	          "web       tcp         80  10.1.1.11      8080       1  host1  vm1  2026-11-24T10:00:00.000Z  -\n"
-	          "web       tcp         80  10.1.1.12      8080       1  host2  vm2  -                         -\n",
-	          "dns       udp         53  10.1.1.13        53       1  host2  vm3  2026-11-24T10:00:00.000Z  -\n",
-	          "\n\nENDPOINT  GENERATIONS  SINCE                     DIPS  EARLIER  OLDEST-GOES\n"
-	          "web                 3  2026-11-24T10:02:00.000Z     2        1  2026-11-24T11:01:00.000Z\n");
+	          "web       tcp         80  10.1.1.11          8080       1  host1  vm1  2026-11-24T10:00:00.000Z  -\n"
+	          "web       tcp         80  10.1.1.12          8080       1  host2  vm2  -                         -\n",
+	          "dns       udp         53  10.1.1.13            53       1  host2  vm3  2026-11-24T10:00:00.000Z  -\n",
+	          "\n\nENDPOINT  GENERATIONS  SINCE                     BACKENDS  EARLIER  OLDEST-GOES\n"
+	          "web                 3  2026-11-24T10:02:00.000Z         2        1  2026-11-24T11:01:00.000Z\n");
 	CHECK_RUN("ctl vip show 203.0.113.11", 0,
-	          "tcp         80  10.1.1.11      8081       1  host1  vm1  -                         -\n");
+	          "tcp         80  10.1.1.11          8081       1  host1  vm1  -                         -\n");
 	ck_assert_ptr_null(strstr(ctl_output, "GENERATIONS"));
 	played_end();
 }
@@ -402,9 +402,10 @@ START_TEST(a_vip_shows_which_generations_are_by_client)
 {
 	has_history = ends_by_client = true;
 	played_begin(on_message);
-	CHECK_RUN("ctl vip show 203.0.113.10", 0,
-	          "ENDPOINT  GENERATIONS  BY-CLIENT  SINCE                     DIPS  EARLIER  OLDEST-GOES\n"
-	          "web                 3          1  2026-11-24T10:02:00.000Z     2        1  2026-11-24T11:01:00.000Z\n");
+	CHECK_RUN(
+		"ctl vip show 203.0.113.10", 0,
+		"ENDPOINT  GENERATIONS  BY-CLIENT  SINCE                     BACKENDS  EARLIER  OLDEST-GOES\n"
+		"web                 3          1  2026-11-24T10:02:00.000Z         2        1  2026-11-24T11:01:00.000Z\n");
 	CHECK_RUN(
 		"ctl vip show 203.0.113.10 -o json", 0,
 		"                \"dip\": \"10.1.1.14\",\n                \"weight\": 3\n              }\n            ],\n"

@@ -181,8 +181,9 @@ START_TEST(a_host_that_is_gone_is_said_of_its_dips)
 	CHECK_RUN("ctl dip list -o json", 0, "\"health\": \"host-gone\",\n    \"unhealthy\": [\n      {\n",
 	          "\"health\": \"host-gone\",\n    \"unhealthy\": [],\n    \"host_gone\": {\n      \"since\": "
 	          "\"2026-11-24T10:00:00.001Z\",\n      \"cause\": \"agent not connected for 2.0 s\"\n");
-	CHECK_RUN("ctl vip show 203.0.113.10", 0, "10.1.1.13        53       1  host2  vm3  -        host gone since 2026",
-	          "10.1.1.11      8080       1  host1  vm1  -        healthy\n",
+	CHECK_RUN("ctl vip show 203.0.113.10", 0,
+	          "10.1.1.13            53       1  host2  vm3  -        host gone since 2026",
+	          "10.1.1.11          8080       1  host1  vm1  -        healthy\n",
 	          "endpoint dns: all down (0 of 1 unhealthy, 1 on hosts that are gone, 0 drained): sending to the same "
 	          "backends as "
 	          "before\n");

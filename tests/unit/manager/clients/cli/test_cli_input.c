@@ -253,9 +253,9 @@ START_TEST(check_names_the_faults_of_all_files_without_a_cluster)
 	begin();
 	unsetenv("ANANTA_MANAGERS");
 	RUN("mkdir d; echo '" SHOP "' >d/a.json", 0, "");
-	RUN("printf 'vip: 203.0.113.11\\ntenant: a\\nsnat:\\n  dips: [db.example]' "
+	RUN("printf 'vip: db.example\\ntenant: a\\nsnat:\\n  dips: [10.1.1.11]' "
 	    ">d/b.yaml; echo { >d/c.json; ctl vip check d",
-	    2, "d/b.yaml: line 4, column 10: snat.dips[0]: \"db.example\" is not an IP address: names are not looked up",
+	    2, "d/b.yaml: line 1, column 6: vip: \"db.example\" is not an IP address: names are not looked up",
 	    "d/c.json: line 2");
 	RUN("ctl vip check d -o json", 2, "\"right\": false", "\"d/c.json: line");
 	RUN("ctl vip check d/a.json d/a.json", 2, "is in d/a.json already");
@@ -309,7 +309,7 @@ START_TEST(common_words_are_aliases_or_get_the_right_suggestion)
 	RUN("ctl vip rm 203.0.113.10", 0, "deleted");
 	RUN("ctl host rm host9", 1, "no host");
 	RUN("ctl list vips", 2, "did you mean `anantactl vip list`?");
-	RUN("ctl vip drain 203.0.113.10", 2, "vip has: create, check, plan, apply");
+	RUN("ctl vip frobnicate 203.0.113.10", 2, "vip has: create, check, plan, apply");
 	RUN("for i in 1 2 3; do ctl pki revoke viewer/v$i || exit; done >/dev/null; ctl events --since 1h --tail 2 | wc "
 	    "-l; ctl events --tail 1",
 	    0, "\n3\n", "viewer/v3");
@@ -325,7 +325,7 @@ START_TEST(help_and_tables_fit_the_terminal)
 	RUN("export COLUMNS=80; { ctl --help; ctl host --help; ctl host attach --help; } | awk 'length > 80 { print; n++ } "
 	    "END { exit n || NR < 100 }'",
 	    0, "");
-	RUN("echo '" SHOP "' | ctl vip apply -f - && COLUMNS=30 ctl vips", 0, "TENANT  DIPS  SNAT  HEALTH\n");
+	RUN("echo '" SHOP "' | ctl vip apply -f - && COLUMNS=30 ctl vips", 0, "TENANT  BACKENDS  SNAT  HEALTH\n");
 	RUN("COLUMNS=80 ctl vips", 0, "TENANT  ENDPOINTS");
 	cluster_end(&cluster);
 }
