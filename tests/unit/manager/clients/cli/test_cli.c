@@ -34,18 +34,18 @@ static void apply_shop(void)
 START_TEST(a_vip_is_applied_listed_shown_and_deleted)
 {
 	begin();
-	CHECK_RUN("ctl vip list", 0, "VIP  TENANT  ENDPOINTS  DIPS  SNAT  HEALTH\n");
+	CHECK_RUN("ctl vip list", 0, "VIP  TENANT  ENDPOINTS  BACKENDS  SNAT  HEALTH\n");
 	apply_shop();
-	CHECK_RUN("ctl vip list", 0, "203.0.113.10  shop    tcp/80        1     0  down\n");
+	CHECK_RUN("ctl vip list", 0, "203.0.113.10  shop    tcp/80            1     0  down\n");
 	CHECK_RUN("ctl vip list -o json", 0, "\"vip\": \"203.0.113.10\"", "\"health\": {\n        \"text\": \"down\"");
 	CHECK_RUN("ctl vip list -o json | ctl apply -f -", 0, "unchanged");
 	CHECK_RUN("ctl vip show 203.0.113.10", 0, "tenant   shop\ndrain_s  3600\n",
-	          "web       tcp         80  10.1.1.11      8080       1  -     -   -        detached\n",
+	          "web       tcp         80  10.1.1.11          8080       1  -     -   -        detached\n",
 	          "endpoint web: all down (0 of 1 unhealthy, 0 on hosts that are gone, 0 drained, 1 detached, 0 with their "
 	          "port closed): new connections get no answer\n");
 	CHECK_RUN("ctl vip show 203.0.113.10 -o json", 0, "\"detached\": [\n      {\n        \"dip\": \"10.1.1.11\"",
 	          "\"new_connections\": \"unanswered\"");
-	CHECK_RUN("ctl vip show 203.0.113.10 --version 2", 0, "10.1.1.11      8080       1  -     -   -        -\n");
+	CHECK_RUN("ctl vip show 203.0.113.10 --version 2", 0, "10.1.1.11          8080       1  -     -   -        -\n");
 	CHECK_RUN("ctl vip show 203.0.113.10 -o json | ctl vip apply -o json -f -", 0, "\"result\": \"unchanged\"",
 	          "\"version\": 2");
 	CHECK_RUN("ctl vip delete 203.0.113.10", 0, "vip 203.0.113.10 deleted (version 3)");
@@ -412,7 +412,7 @@ START_TEST(a_dip_is_drained_as_far_as_others_are_left)
 	cluster_must(&cluster, "dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02");
 	CHECK_RUN("ctl dip drain 10.1.1.11", 0, "dip 10.1.1.11 drained (version ");
 	CHECK_RUN("ctl dip drain 10.1.1.12", 1, "drain: 10.1.1.12 is the last backend of endpoint \"web\"");
-	CHECK_RUN("ctl vip show 203.0.113.10", 0, "10.1.1.11      8080       1  host1  vm1  20",
+	CHECK_RUN("ctl vip show 203.0.113.10", 0, "10.1.1.11          8080       1  host1  vm1  20",
 	          "web                 3  20");
 	CHECK_RUN("ctl vip show 203.0.113.10 -o json | ctl vip apply -f -", 0, "unchanged");
 	cluster_must(&cluster, "-dip 10.1.1.11"); // with all of its connections
