@@ -143,7 +143,7 @@ static const char no_port[] = "of protocol `any`";
 
 static const struct field endpoint_dip_fields[] = {
 	{ "dip", .type = FIELD_ADDR, AT(endpoint_dip, dip), .is_required = true, .example = "\"10.1.1.11\"",
-	  .text = "the backend's address, of the VIP's family" },
+	  .text = "the backend's address, of the VIP's family, or its name" },
 	{ "port", NUMBER(endpoint_dip, port), 1, UINT16_MAX, 0, nullptr, "8080", "the backend's port",
 	  .zero = "with `ports`, or of protocol `any`",
 	  .otherwise = "required, unless the endpoint has `ports`, `as_is` or the protocol `any`" },
@@ -345,10 +345,11 @@ static const struct field vip_fields[] = {
 	  .example = "\"ipv6\"",
 	  .text = "the family of the address from the pool. `auto` follows the DIPs, and needs one" },
 	{ "owner", .type = FIELD_TEXT, AT(vip_config, owner), .example = "\"terraform\"",
-	  .text = "the tool or team that manages the VIP. Another owner's document replaces it only with `--take-over`" },
+	  .text = "the tool or team that manages the VIP. Another owner's document replaces it only with "
+	          "`anantactl apply --take-over`" },
 	{ "labels", LIST(FIELD_LIST, vip_config, labels), 0, LIMIT_LABELS, .unit = "label", .record = &label_record,
 	  .example = "{\"env\": \"prod\"}",
-	  .text = "for `--selector`: keys of up to 127 and values of up to 63 of A-Z a-z 0-9 . _ - /" },
+	  .text = "for selectors: keys of up to 127 and values of up to 63 of A-Z a-z 0-9 . _ - /" },
 	{ "in", .type = FIELD_TEXT, AT(vip_config, network), .is_alternative = true, .example = "\"prod\"",
 	  .text = "the private network of the VIP's VMs. The document then lists their private addresses",
 	  .if_null = "the DIPs are outside all private networks; if that is intended, omit it" },
