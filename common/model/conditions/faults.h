@@ -226,7 +226,7 @@
 	FINDING(SEGMENT_PARTED, "segment-parted", WARN, MUXES, \
 	  "let UDP port 7405 pass between the muxes, and check the switch for port isolation") \
 	TROUBLE(INTERFACE_UNUSABLE, "interface-unusable", WARN, OTHERS, \
-	  "bring the interface up, or limit the pool to the `muxes` that have it and give its VIPs `--serve holder`: " \
+	  "bring the interface up, or limit the pool to the `muxes` that have it and set `serve: holder` in its VIPs: " \
 	  "docs/guides/interfaces.md", "mux, host", \
 	  "it cannot use an interface on which a pool is announced. A mux does not answer there, and a host's replies " \
 	  "take another way") \
