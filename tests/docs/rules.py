@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 
 import printed
+from advice import advice
 from names import Names, other_names
 from repository import CONFIGURATION, PRINTED_BY_PROGRAMS, Repository
 
@@ -15,7 +16,7 @@ COLUMNS = 160
 PAGE_WORDS = 4000  # of each page for operators that a person wrote
 TOTAL_WORDS = 130000  # of all Markdown, as `wc -w` counts them, without these lists:
 LISTS = ("docs/reference/api.md", "docs/reference/commands.md", "docs/reference/metrics.md")
-DIP = re.compile(r"\bDIPs?\b(?!-)")  # DIP-PORT is a column
+DIP = re.compile(r"\bDIPs?\b(?!-)")  # DIP-PACKETS is a column
 DIP_AS_BACKEND = re.compile(r"(?i)\b((un)?(healthy|drained)|eligible|endpoint's|drain(s|ing)? (a|the|its)) DIPs?\b"
                             r"|\bDIPs? (of (an|the|its) endpoint|(is|are) (not )?((un)?(healthy|drained)|eligible))\b")
 
@@ -136,5 +137,5 @@ def synopses(repository):
 
 
 def findings(repository):
-    rules = (links, paths_of_pages, printed_paths, names, line_lengths, one_word_each, budgets, printed_pages, configuration_fields, synopses)
+    rules = (links, paths_of_pages, printed_paths, names, advice, line_lengths, one_word_each, budgets, printed_pages, configuration_fields, synopses)
     return [finding for rule in rules for finding in rule(repository)]

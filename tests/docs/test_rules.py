@@ -44,6 +44,12 @@ class Rules(unittest.TestCase):
         for line in ("Load the filters.", ".TP"):
             self.assert_finds("no part of a command line", f".SH SYNOPSIS\n.B ananta-mux\n{line}\n.SH DESCRIPTION\n", "docs/man/ananta-mux.8")
 
+    def test_a_message_advises_only_what_its_client_has(self):
+        self.assert_finds("has no command `vip drain`", 'log("run `anantactl vip " "drain`");', "hostagent/core/path.c")
+        self.assert_finds("`anantactl vip list` has no option `--wait`", 'say("see `anantactl vip list --wait`");', "manager/clients/console/a.js")
+        self.assert_finds("has no option --wait; name its command", 'error_set(err, 1, "try it with --wait");', "manager/core/rules.c")
+        self.assert_finds("no setting `snat.nothing`", 'log("run `settings set snat.nothing=1`");', "hostagent/core/path.c")
+
     def test_a_page_needs_a_link_to_it(self):
         self.assert_finds("no page links here", "# New", "docs/guides/new.md")
 

@@ -14,7 +14,7 @@ static const struct announce_gap_row rows[ANNOUNCE_GAPS] = {
 	[GAP_NOT_SELECTED] = { LEVEL_NO_MEANS, "its pool's advertisement selects no mux that is in service",
 	                       "undrain or repair such a mux, or change the advertisement's \"muxes\"" },
 	[GAP_NO_SUBNET] = { LEVEL_NO_MEANS, "it lies in no mux's subnet, so none can announce it on a segment",
-	                    "put it into a pool with --announce segment" },
+	                    "put it into a pool that is announced by \"segment\"" },
 	[GAP_NO_ADDRESS] = { LEVEL_NO_MEANS, "no mux that may announce it has an address of its family",
 	                     "give those muxes' uplinks such an address" },
 	[GAP_NO_INTERFACE] = { LEVEL_NO_MEANS, "the interfaces that its pool names are missing, down or unusable",

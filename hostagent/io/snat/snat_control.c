@@ -101,7 +101,7 @@ static void log_near_limit(struct snat_control *s, const struct snat_report *r, 
 static const char *advise_on_shortage(enum error_code code)
 {
 	if (code == ERR_OK)
-		return "raise snat.max_ports_per_dip, or the host's --outside-ports";
+		return "raise snat.max_ports_per_dip, or `anantactl host set --outside-ports`";
 	if (code == ERR_UNAVAILABLE || code == ERR_TIMEOUT)
 		return "the managers do not answer requests for more";
 	return "the managers lease no more: add a VIP, or raise its limits";

@@ -78,7 +78,7 @@ void named_vips_keep_pool(const struct store *state, struct vip_config *vip, jso
 		return;
 	memcpy(vip->pool, old->pool, sizeof vip->pool);
 	json_array_append_new(warnings, json_sprintf("%s: pool: is omitted, but the VIP stays in pool \"%s\"; to take it "
-	                                             "out, use --take-over (take_over over HTTP)",
+	                                             "out, use `anantactl apply --take-over` (take_over over HTTP)",
 	                                             vip->name, vip->pool));
 }
 

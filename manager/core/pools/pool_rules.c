@@ -33,7 +33,7 @@ static int check_vips_stay(const struct store *store, const struct pool *old, co
 		if (vip->pool[0] != '\0' && !pool_has_addr(next, &vip->vip))
 			return error_set(err, ERR_CONFLICT,
 			                 "pool: \"%s\" has given %s to VIP \"%s\" of tenant \"%s\"; delete that VIP first, or "
-			                 "apply it without \"pool\" and with --take-over",
+			                 "take it out of the pool with `anantactl vip set VIP pool=- --take-over`",
 			                 old->name, IP_ADDR_TEXT(&vip->vip), vip->name, vip->tenant);
 	return 0;
 }

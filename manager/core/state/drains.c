@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/reason.h"
 #include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/addr_list.h"
@@ -120,8 +121,8 @@ static int check_others_are_left(const struct cluster_state *s, const struct cha
 			if (!drains_is_last(&s->store, &vip->vip, e, &key->addr) || may_hold_back(&s->store, &vip->vip, e, c))
 				continue;
 			if (s->hides_names && key->name[0] == '\0' && strcmp(vip->tenant, store_owner(&s->store, &key->addr)) != 0)
-				return error_set(
-					err, ERR_CONFLICT,
+				return error_advise(
+					err, ERR_CONFLICT, ERROR_OPTION_VIP,
 					"drain: %s is the last backend of an endpoint that gets new connections; name a VIP with --vip",
 					ip_addr_format(&key->addr, dip));
 			return error_set(

@@ -70,7 +70,7 @@ const char *segment_view_explain(const struct node_list *nodes, const struct ip_
 	if (is_on_segment)
 		return is_on_link ? "no mux of its subnet is in service; undrain or repair one"
 		                  : "it is not a host address in the subnet of any running mux; choose one that is, or use "
-		                    "\"announce\": \"bgp\", or a pool with --announce segment";
+		                    "\"announce\": \"bgp\", or a pool that is announced by \"segment\"";
 	if (has_bgp)
 		return "no mux that has BGP is in service and selected by its pool";
 	if (is_on_link && has_routes)

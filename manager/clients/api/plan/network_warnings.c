@@ -50,7 +50,7 @@ void network_warn_of_public_vip(const struct network *n, const struct vip_config
 	if (n != nullptr && !vip->is_private && network_find_subnet(n, &vip->vip) >= 0)
 		json_array_append_new(warnings,
 		                      json_sprintf("vip: lies in a subnet of network %s, but is public, so no member reaches "
-		                                   "it; for the members, use the field \"private\" or --private instead",
+		                                   "it; for the members, use the field \"private\" instead",
 		                                   n->name));
 }
 

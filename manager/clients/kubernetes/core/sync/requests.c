@@ -316,7 +316,9 @@ static void on_refused_alone(struct kube_sync *s, struct sync_item *item, const 
 	item->vip = nullptr;
 	struct error shown = *err;
 	error_set_change(&shown, 0, 0); // the user of a Service knows nothing of "change 2 of 2: "
-	text_copy(refusal->text, sizeof refusal->text, shown.text);
+	text_format(refusal->text, sizeof refusal->text, "%s%s", shown.text,
+	            shown.option != ERROR_OPTION_NONE ? ". That is an option of anantactl, so ask the site's operator"
+	                                              : "");
 	sync_slot_forget_refusal(slot, item->attempt);
 	slot->refusals[item->attempt] = refusal;
 	s->counters.refusals++;
