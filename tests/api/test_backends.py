@@ -33,7 +33,7 @@ class Backends(ApiTest):
     def test_a_path_and_a_document_take_the_name_of_a_backend(self):
         self.assertEqual(self.operator.put(f"{self.path}/backends/vm2-1")["result"], "added")
         self.assertEqual(set(self.backends()), {dip("vm1-1"), dip("vm2-1")})
-        named = self.operator.get(self.path)
+        named = self.operator.get(self.path).json
         named["endpoints"][0]["dips"][0]["dip"] = "vm1-1"
         self.assertEqual(self.operator.put(self.path, named)["result"], "unchanged")
         self.assertEqual(self.operator.put("/v1/addresses/vm2-1/drain")["dip"], dip("vm2-1"))
@@ -41,8 +41,8 @@ class Backends(ApiTest):
         self.assertEqual(self.operator.delete(f"{self.path}/backends/nobody", expect=404)["field"], "dip")
 
     def test_advice_names_a_request_that_has_its_argument(self):
-        self.operator.put(self.path, {**self.operator.get(self.path), "owner": "one"}, take_over=True)
-        problem = self.operator.put(self.path, {**self.operator.get(self.path), "owner": "two"}, expect=409)
+        self.operator.put(self.path, {**self.operator.get(self.path).json, "owner": "one"}, take_over=True)
+        problem = self.operator.put(self.path, {**self.operator.get(self.path).json, "owner": "two"}, expect=409)
         self.assertTrue(problem["detail"].endswith("with take_over to replace it"), problem)
         self.lab.anantactl("pool", "create", "resting", "203.0.113.248/30", "--tenants", "*")
         self.addCleanup(self.lab.anantactl, "pool", "delete", "resting")
