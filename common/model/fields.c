@@ -441,29 +441,17 @@ static const struct field open_service_fields[] = {
 static const struct record open_service_record = { "an open service", RECORD(open_service_fields) };
 
 // These are TRAFFIC_ROWS with warnings that also suit a rule that forbids.
-// clang-format off
-#define OPERATOR_RULE_ROWS(owner) \
-	{ "protocol", .type = FIELD_WORD, AS("protocol", owner, traffic.protocol), .words = traffic_protocols, \
-	  .standard = TRAFFIC_ANY, .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"", \
-	  .text = "as in `walls.open`", .if_null = "the entry matches all protocols" }, \
-	{ "ports", .type = FIELD_RANGE, AS("first_port", owner, traffic.first_port), 1, UINT16_MAX, 0, "port", "\"25\"", \
-	  "as in `walls.open`", .otherwise = "all", .if_null = "the entry matches all ports" }, \
-	{ .type = FIELD_NUMBER, AS("last_port", owner, traffic.last_port) }, \
-	{ "prefix", .type = FIELD_PREFIX, AS("prefix", owner, traffic.peers), .example = "\"192.0.2.0/24\"", \
-	  .text = "the destinations", .otherwise = "all", .if_null = "the entry matches all addresses" }
-// clang-format on
-
 static const struct field blocked_service_fields[] = {
-	OPERATOR_RULE_ROWS(open_service),
+	{ "protocol", .type = FIELD_WORD, AS("protocol", open_service, traffic.protocol), .words = traffic_protocols,
+	  .standard = TRAFFIC_ANY, .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"",
+	  .text = "as in `walls.open`", .if_null = "the entry matches all protocols" },
+	{ "ports", .type = FIELD_RANGE, AS("first_port", open_service, traffic.first_port), 1, UINT16_MAX, 0, "port",
+	  "\"25\"", "as in `walls.open`", .otherwise = "all", .if_null = "the entry matches all ports" },
+	{ .type = FIELD_NUMBER, AS("last_port", open_service, traffic.last_port) },
+	{ "prefix", .type = FIELD_PREFIX, AS("prefix", open_service, traffic.peers), .example = "\"192.0.2.0/24\"",
+	  .text = "the destinations", .otherwise = "all", .if_null = "the entry matches all addresses" },
 };
 static const struct record blocked_service_record = { "a blocked service", RECORD(blocked_service_fields) };
-
-static const struct field exemption_fields[] = {
-	{ "tenant", .type = FIELD_NAME, AT(exemption, tenant), .example = "\"shop\"", .otherwise = "all VMs",
-	  .if_null = "the exemption holds for all VMs", .text = "the tenant whose VMs are exempt" },
-	OPERATOR_RULE_ROWS(exemption),
-};
-static const struct record exemption_record = { "an exemption", RECORD(exemption_fields) };
 
 static const struct field resolver_fields[] = {
 	{ "address", .type = FIELD_ADDR, AT(site_resolver, address), .is_required = true, .example = "\"192.0.2.11\"",
@@ -540,8 +528,8 @@ static const struct field settings_fields[] = {
 	  .feature = FEATURE_OPERATOR_RULES, .is_alternative = true,
 	  .text = "connections that no VM may begin, whatever its security groups allow" },
 	{ "exempt", LIST(FIELD_ARRAY, cluster_settings, exempt), .most = LIMIT_EXEMPTIONS, .unit = "exemption",
-	  .record = &exemption_record, .group = "walls", .otherwise = "none", .feature = FEATURE_OPERATOR_RULES,
-	  .is_alternative = true, .text = "connections to which `blocked` does not apply" },
+	  .record = &blocked_service_record, .group = "walls", .otherwise = "none", .feature = FEATURE_OPERATOR_RULES,
+	  .is_alternative = true, .text = "connections that every VM may begin in spite of `blocked`" },
 	{ "egress_pps", NUMBER(cluster_settings, egress_pps), 1, LIMIT_EGRESS_PPS, 0, "packets/s", "500000",
 	  "the maximum packet rate of each DIP that has no limit of its own (`drop_over_dip_pps`). The DIPs of one "
 	  "interface and address family share it",

@@ -23,7 +23,7 @@ enum feature_gate {
 	X(GRACEFUL_RESTART, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, "`hosts.graceful_restart`", \
 	  "hosts.graceful_restart: all programs must support it") \
 	X(OPERATOR_RULES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
-	  "`walls.blocked`, `walls.exempt` and `walls.other_addresses=closed`", \
+	  "`walls.blocked`, its exemptions, and `walls.other_addresses=closed`", \
 	  "walls: all programs must support blocked services and the nodes' other addresses") \
 	X(OTHER_ADDRESSES, SCHEMA_EXPLICIT, 0, RAISES, "`walls.other_addresses`", \
 	  "walls.other_addresses: all managers must support it")

@@ -104,9 +104,9 @@ static int validate_open(const struct cluster_settings *s, struct error *err)
 }
 
 // An entry that names nothing would match every connection of every VM, which is most likely a slip.
-static int validate_rule(const char *field, uint32_t i, const struct traffic *t, bool has_tenant, struct error *err)
+static int validate_rule(const char *field, uint32_t i, const struct traffic *t, struct error *err)
 {
-	if (!has_tenant && !t->peers.is_set && t->protocol == TRAFFIC_ANY && t->first_port == 0)
+	if (!t->peers.is_set && t->protocol == TRAFFIC_ANY && t->first_port == 0)
 		return error_set(err, ERR_INVALID, "%s[%u]: would match every connection; name a protocol or a prefix", field,
 		                 i);
 	return traffic_validate(t, err) == 0 ? 0 : error_prefix(err, "%s[%u].", field, i);
@@ -115,9 +115,9 @@ static int validate_rule(const char *field, uint32_t i, const struct traffic *t,
 static int validate_blocked(const struct cluster_settings *s, struct error *err)
 {
 	for (uint32_t i = 0; i < s->n_blocked; i++)
-		TRY(validate_rule("walls.blocked", i, &s->blocked[i].traffic, false, err));
+		TRY(validate_rule("walls.blocked", i, &s->blocked[i].traffic, err));
 	for (uint32_t i = 0; i < s->n_exempt; i++)
-		TRY(validate_rule("walls.exempt", i, &s->exempt[i].traffic, s->exempt[i].tenant[0] != '\0', err));
+		TRY(validate_rule("walls.exempt", i, &s->exempt[i].traffic, err));
 	return 0;
 }
 

@@ -16,7 +16,6 @@
 #define LIMIT_NETWORK_PREFIXES 8
 #define LIMIT_OPEN_SERVICES 12
 #define LIMIT_BLOCKED_SERVICES 12
-#define LIMIT_EXEMPTIONS 16 // each one adds 88 bytes to every struct change
 #define LIMIT_RESOLVERS 4 // at most two of each family
 #define DNS_PORT 53
 #define HOST_PREFIX_BITS_MIN 8
@@ -29,12 +28,6 @@ enum restart_setting { RESTART_DEFAULT, RESTART_ON, RESTART_OFF }; // common/mod
 enum summaries_setting { SUMMARIES_DEFAULT, SUMMARIES_ON, SUMMARIES_OFF }; // manager/core/state/event_storm.h
 
 struct open_service {
-	struct traffic traffic;
-};
-
-// Connections that VMs may begin in spite of `walls.blocked`.
-struct exemption {
-	char tenant[NAME_BYTES]; // "": all VMs
 	struct traffic traffic;
 };
 
@@ -72,7 +65,7 @@ struct cluster_settings {
 	uint32_t n_blocked;
 	struct open_service blocked[LIMIT_BLOCKED_SERVICES]; // no VM may begin such connections
 	uint32_t n_exempt;
-	struct exemption exempt[LIMIT_EXEMPTIONS];
+	struct open_service exempt[LIMIT_EXEMPTIONS]; // every VM may begin these in spite of `blocked`
 	uint64_t egress_pps; // 0: no limit
 	uint64_t egress_bps;
 	uint32_t dhcp_renew_s; // 0: the default

@@ -16,6 +16,14 @@ struct traffic {
 	uint16_t last_port;
 };
 
+constexpr uint32_t LIMIT_EXEMPTIONS = 12; // from walls.blocked: of the site, and of each tenant
+
+// An item of a list of ports that a firewall lets through.
+struct open_port {
+	struct traffic traffic;
+};
+
+extern const struct record open_port_record;
 extern const struct field_word traffic_protocols[];
 
 // The rows of `member`, a struct traffic. Needs field_rows.h.

@@ -151,12 +151,6 @@ struct snat_policy snat_policy_default(void);
 
 constexpr uint32_t LIMIT_OPEN_PORTS = 32; // of one floating IP
 
-struct open_port {
-	struct traffic traffic;
-};
-
-extern const struct record open_port_record;
-
 // The VM that has the whole address: it gets every packet that is for no endpoint, and sends from it. All 0: there is none.
 struct vip_vm {
 	struct ip_addr dip;

@@ -88,7 +88,8 @@
 	X(INFRASTRUCTURE, "infrastructure", "VMs may not connect to managers, muxes, hosts or routers") \
 	X(BLOCKED, "blocked", "the operator blocks such connections, and no security group can allow them") \
 	X(GROUP_IN, "group_in", "no rule of the backend's security groups lets this connection in") \
-	X(VM_CLOSED, "vm_closed", "by default, a tenant's VM admits only its own tenant and the ports that its VIPs publish") \
+	X(VM_CLOSED, "vm_closed", \
+	  "by default, a tenant's VM admits only its own tenant and the ports that its VIPs publish") \
 	X(GROUP_OUT, "group_out", "no rule of the backend's security groups lets this connection out") \
 	X(OVER_DIP_PPS, "over_dip_pps", "the DIP exceeds its egress limit in packets per second") \
 	X(OVER_DIP_BPS, "over_dip_bps", "the DIP exceeds its egress limit in bits per second") \

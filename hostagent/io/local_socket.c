@@ -151,7 +151,7 @@ static bool shows_dip(const struct dip_info *info, const struct change *c, const
 	return c->dip.move.step == MOVE_NONE ? is_attached_so(info, c->dip) : has_interface(info, host);
 }
 
-// The managers complete a policy from that of its NIC, so it may differ from the request's even at the command's version.
+// The managers complete a policy from that of its NIC, so it may differ from the request even at the command's version.
 static bool store_shows(const struct store *store, const struct change_list *changes, const char *host,
                         uint64_t version)
 {

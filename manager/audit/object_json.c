@@ -29,6 +29,17 @@ json_t *object_json_of_grant(const struct grant *g)
 	                 g->max_dips != 0 ? json_integer(g->max_dips) : json_null());
 }
 
+// Returns the ports as `tenant set --exempt` takes them.
+static json_t *make_ports(const struct traffic *t)
+{
+	const struct field_word *word = field_word_of(traffic_protocols, t->protocol);
+	if (word == nullptr || t->first_port == 0)
+		return json_string(TRAFFIC_SERVICE_TEXT(t));
+	if (t->first_port == t->last_port)
+		return json_sprintf("%u/%s", t->first_port, word->text);
+	return json_sprintf("%u-%u/%s", t->first_port, t->last_port, word->text);
+}
+
 json_t *object_json_of_quota(const struct quota *q)
 {
 	json_t *document = json_pack("{s:s}", "tenant", q->tenant);
@@ -41,6 +52,11 @@ json_t *object_json_of_quota(const struct quota *q)
 	json_object_set_new(document, "max_networks", q->max_networks != 0 ? json_integer(q->max_networks) : json_null());
 	json_object_set_new(document, "max_addresses",
 	                    q->max_addresses != 0 ? json_integer(q->max_addresses) : json_null());
+	json_auto_t *exempt = json_array();
+	for (uint32_t i = 0; i < q->n_exempt; i++)
+		json_array_append_new(exempt, make_ports(&q->exempt[i].traffic));
+	if (q->n_exempt > 0)
+		json_object_set(document, "exempt", exempt);
 	return document;
 }
 

@@ -87,8 +87,8 @@ static bool set_walls(struct agent_fixture *f, const char *words)
 		fixture_change(f, c);
 	} else if (sscanf(words, "block %255[^\n]", rest) == 1) {
 		fixture_change(f, test_put_blocked(&c.settings, rest));
-	} else if (sscanf(words, "exempt %63s %255[^\n]", first, rest) == 2) {
-		fixture_change(f, test_put_exempt(&c.settings, first, rest));
+	} else if (sscanf(words, "exempt %63s %63s %255[^\n]", first, second, rest) == 3) {
+		fixture_change(f, test_with_exemption(test_put_policy(first, second, ""), test_rule(rest).traffic));
 	} else if (sscanf(words, "group %63s %63s %255[^\n]", first, second, rest) >= 2) {
 		fixture_change(f, test_put_group(first, second, rest));
 	} else if (sscanf(words, "dip %63s %63s %255[^\n]", first, second, rest) >= 2) {

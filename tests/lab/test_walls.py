@@ -171,12 +171,15 @@ class Walls(LabTest):
         for vm in (WEB, STRANGER):
             self.set_vm(vm, "--tenant", "mail")
         rule = {"protocol": "tcp", "ports": f"{PORT}-{PORT + 1}"}
-        self.lab.apply_settings(walls={"blocked": [rule], "exempt": [{"tenant": "mail", **rule}]})
+        self.lab.apply_settings(walls={"blocked": [rule]})
+        self.addCleanup(self.lab.anantactl, "tenant", "set", "mail", "--exempt", "")
+        self.lab.anantactl("tenant", "set", "mail", "--exempt", rule["ports"], "--wait")
+        self.assertEqual([row["exempt"] for row in self.lab.ask("tenant", "list") if "exempt" in row], [[f"{rule['ports']}/tcp"]])
         self.assert_reaches(STRANGER, dips(DB), ALL_WAYS)
         self.assert_reaches(NEIGHBOUR, dips(DB), [way for way in ALL_WAYS if way != "tcp"])
         self.assertIn("blocked", {row["reason"] for row in self.lab.ask("dip", "show", dip(NEIGHBOUR))["refused"]})
         self.assertEqual(self.lab.ask("explain", dip(NEIGHBOUR), f"{self.client}:{PORT}")["reason"], "blocked")
-        self.assertIn("walls.exempt", self.lab.anantactl("explain", dip(NEIGHBOUR), f"{self.client}:{PORT}").stdout)
+        self.assertIn("--exempt", self.lab.anantactl("explain", dip(NEIGHBOUR), f"{self.client}:{PORT}").stdout)
 
         arrived = self.start_sending(dip(DB))
         before = self.lab.counters("host", "host2")["drop_blocked"]

@@ -280,13 +280,24 @@ static struct change any_attachment(const char *addr, uint32_t family)
 	return c;
 }
 
+static struct change any_quota(void)
+{
+	struct change c = { .key = object_key_of_name(OBJECT_QUOTA, PICK(tenants)), .is_delete = pick(4) == 0 };
+	const uint16_t port = (uint16_t)(25 + pick(2));
+	c.quota = (struct quota){ .max_mb = 64, .n_exempt = pick(2) };
+	c.quota.exempt[0].traffic = (struct traffic){ .protocol = TRAFFIC_TCP, .first_port = port, .last_port = port };
+	memcpy(c.quota.tenant, c.key.name, sizeof c.quota.tenant);
+	return c;
+}
+
 static struct change any_change(void)
 {
 	const uint32_t family = pick(2);
 	const char *dip = PICK(dips[family]);
 	const struct ip_addr addr = addr_of(dip);
 	const struct ip_addr group = security_group_id(PICK(tenants), "a");
-	switch (pick(20)) {
+	switch (pick(21)) {
+	case 20: return any_quota();
 	case 0: return pick(3) == 0 ? any_settings() : any_standing();
 	case 1: return pick(8) == 0 ? test_delete(OBJECT_HOST, "host4") : any_host();
 	case 2: return test_put_group(PICK(tenants), "a", pick(2) == 0 ? "in any from group a" : "");

@@ -110,9 +110,10 @@ static bool is_blocked(const struct question *q)
 	bool is = false;
 	for (uint32_t i = 0; i < s->n_blocked; i++)
 		is = is || matches(&s->blocked[i].traffic, q);
-	for (const struct exemption *x = s->exempt; x < s->exempt + s->n_exempt; x++)
-		if (x->tenant[0] == '\0' || (own != nullptr && strcmp(own->tenant, x->tenant) == 0))
-			is = is && !matches(&x->traffic, q);
+	for (uint32_t i = 0; i < s->n_exempt; i++)
+		is = is && !matches(&s->exempt[i].traffic, q);
+	for (uint32_t i = 0; own != nullptr && i < own->n_exempt; i++)
+		is = is && !matches(&own->exempt[i].traffic, q);
 	return is;
 }
 
@@ -216,10 +217,8 @@ static struct change any_settings(void)
 		c.settings.open[c.settings.n_open++].traffic = any_traffic(true);
 	for (unsigned n = pick(3); n > 0; n--)
 		c.settings.blocked[c.settings.n_blocked++].traffic = any_traffic(pick(2) == 0);
-	for (unsigned n = pick(4); n > 0; n--) {
-		struct exemption *x = &c.settings.exempt[c.settings.n_exempt++];
-		text_copy(x->tenant, sizeof x->tenant, pick(4) == 0 ? "" : ANY_OF(tenants));
-		x->traffic = any_traffic(pick(4) == 0);
+	for (unsigned n = pick(2); n > 0; n--) {
+		c.settings.exempt[c.settings.n_exempt++].traffic = any_traffic(pick(4) == 0);
 	}
 	return c;
 }
@@ -246,6 +245,8 @@ static struct change any_change(void)
 		return kind == 0 ? any_settings() : any_lists();
 	struct change c =
 		kind < 5 ? any_group() : test_put_policy(in_family(ANY_OF(dips), pick(2) == 0), ANY_OF(tenants), ANY_OF(sets));
+	for (unsigned n = kind >= 5 ? pick(3) : 0; n > 0; n--)
+		c = test_with_exemption(c, any_traffic(false));
 	if (kind >= 8 && c.policy->n_groups < 2) {
 		c.policy->n_groups = 0;
 		c.policy->firewall = FIREWALL_CLOSED;

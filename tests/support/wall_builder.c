@@ -96,13 +96,20 @@ struct change test_put_blocked(const struct cluster_settings *settings, const ch
 	return c;
 }
 
-struct change test_put_exempt(const struct cluster_settings *settings, const char *tenant, const char *rule)
+struct change test_put_exempt(const struct cluster_settings *settings, const char *rule)
 {
 	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = *settings };
-	struct exemption *x = &c.settings.exempt[c.settings.n_exempt++];
-	text_copy(x->tenant, sizeof x->tenant, tenant);
-	x->traffic = test_rule(rule).traffic;
+	c.settings.exempt[c.settings.n_exempt++].traffic = test_rule(rule).traffic;
 	return c;
+}
+
+struct change test_with_exemption(struct change policy, struct traffic traffic)
+{
+	struct dip_policy *p = policy.policy;
+	p->exempt = memory_resize(p->exempt, p->n_exempt + 1, sizeof *p->exempt);
+	CHECK(p->exempt != nullptr);
+	p->exempt[p->n_exempt++].traffic = traffic;
+	return policy;
 }
 
 void test_add_access(struct endpoint *e, const char *prefix, bool allows)

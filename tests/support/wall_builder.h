@@ -22,8 +22,11 @@ void test_add_open(struct vip_config *vip, const char *rule);
 // Returns the settings with one more entry in walls.blocked, such as "out tcp 25 to anywhere".
 struct change test_put_blocked(const struct cluster_settings *settings, const char *rule);
 
-// Returns the settings with one more entry in walls.exempt. `tenant` is "" for all VMs.
-struct change test_put_exempt(const struct cluster_settings *settings, const char *tenant, const char *rule);
+// Adds an exemption of its tenant to the change of a policy, as the leader does for agents, and returns the change.
+struct change test_with_exemption(struct change policy, struct traffic traffic);
+
+// Returns the settings with one more entry in walls.exempt.
+struct change test_put_exempt(const struct cluster_settings *settings, const char *rule);
 
 // Appends to the endpoint's access lists.
 void test_add_access(struct endpoint *e, const char *prefix, bool allows);

@@ -106,7 +106,8 @@
 	X(walls_infrastructure_open, GAUGE, "1 while VMs may begin connections to managers, muxes, hosts and gateways.") \
 	X(ownership_open, GAUGE, "1 while a host may attach any DIP, and all hosts share their keys.") \
 	X(refused_revoked, COUNTER, "Connections refused or closed because their certificate was revoked, or their node, issuer or CA was removed.") \
-	X(revocations_former_site, GAUGE, "The low 32 bits of the ID of an earlier site whose revocations the manager has kept, or 0.") \
+	X(revocations_former_site, GAUGE, \
+	  "The low 32 bits of the ID of an earlier site whose revocations the manager has kept, or 0.") \
 	X(refused_replicas, COUNTER, "Connections at the Raft port refused or closed because the peer is not a current manager.") \
 	X(authority_days, GAUGE, "Days until the first CA expires, including the issuer.") \
 	X(certificate_unusable, GAUGE, "1 while its new certificate files are unusable, and it keeps the old ones.") \

@@ -15,6 +15,8 @@ bool feature_is_used(enum feature f, const struct change *c)
 		return dip_policy_is_closed(c->policy);
 	if (f == FEATURE_CLOSED_VMS)
 		return c->key.kind == OBJECT_VIP && c->vip->vm.n_open > 0;
+	if (c->key.kind == OBJECT_QUOTA)
+		return f == FEATURE_OPERATOR_RULES && c->quota.n_exempt > 0;
 	if (c->key.kind != OBJECT_SETTINGS)
 		return false;
 	const struct cluster_settings *s = &c->settings;

@@ -3,6 +3,7 @@
 
 #include "common/base/text.h"
 #include "common/model/fields.h"
+#include "common/model/traffic.h"
 #include "common/model/unknown.h"
 
 #define LIMIT_QUOTAS 20000
@@ -24,6 +25,8 @@ struct quota {
 	uint32_t max_mb; // of its documents; 0: the default (manager/core/trust/share.h)
 	uint32_t max_networks; // 0: the default, as for the next one
 	uint32_t max_addresses; // in the IPv4 subnets of its networks
+	uint32_t n_exempt;
+	struct open_port exempt[LIMIT_EXEMPTIONS]; // its VMs may begin these connections in spite of walls.blocked
 	struct unknown_fields unknown;
 };
 

@@ -33,6 +33,8 @@ struct dip_policy {
 	uint8_t named_parts; // of a request: it sets only these parts, for the whole NIC. 0: it replaces the policy
 	struct ip_addr
 		locator; // only agents have it: the leader fills in dip_info_published_locator as it sends the policy
+	uint32_t n_exempt;
+	struct open_port *exempt; // likewise: those of the tenant's quota
 	struct unknown_fields unknown;
 };
 
@@ -59,7 +61,7 @@ extern const struct field_word firewall_words[];
 // field.
 NODISCARD int dip_policy_validate(struct dip_policy *p, struct error *err);
 
-// Returns true if the stored policy has the tenant, groups and limits that `wanted` has, and any firewall that it names.
+// Returns true if the stored policy has the tenant, groups and limits of `wanted`, and any firewall that it names.
 bool dip_policy_has_same_rules(const struct dip_policy *stored, const struct dip_policy *wanted);
 
 // Returns true if the default firewall applies to the DIP. `p` may be null.

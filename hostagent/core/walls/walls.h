@@ -48,7 +48,7 @@ struct dip_wall {
 	const struct prefix_swap *to_vm; // of its network, which the snapshot owns and sets; NULL: it is no member
 	struct ruleset *rules[RULE_DIRECTIONS]; // NULL: every connection may begin
 	struct ruleset *blocked; // of walls.blocked; NULL: there are no such rules, or the DIP is a server's own
-	struct ruleset *exempt; // the entries of walls.exempt for its tenant; set with `blocked`
+	struct ruleset *exempt; // the exemptions of the site and of its tenant; set with `blocked`
 	uint32_t n_tallies;
 	struct group_tally **tallies;
 	uint64_t packet_price; // of its way out (allowance.h); 0: no limit

@@ -222,17 +222,18 @@ static int add_implicit_group(const struct build *b, struct dip_wall *d, const s
 	return d->rules[RULE_IN] != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
-static int add_operator_rules(struct build *b, struct dip_wall *d, const char *tenant)
+static int add_operator_rules(struct build *b, struct dip_wall *d, const struct dip_policy *policy)
 {
 	const struct cluster_settings *s = &b->store->settings;
 	struct rule blocked[LIMIT_BLOCKED_SERVICES] = {};
-	struct rule exempt[LIMIT_EXEMPTIONS] = {};
+	struct rule exempt[2 * LIMIT_EXEMPTIONS] = {};
 	uint32_t n_exempt = 0;
 	for (uint32_t i = 0; i < s->n_blocked; i++)
 		blocked[i] = (struct rule){ s->blocked[i].traffic, RULE_NO_GROUP };
 	for (uint32_t i = 0; i < s->n_exempt; i++)
-		if (s->exempt[i].tenant[0] == '\0' || strcmp(s->exempt[i].tenant, tenant) == 0)
-			exempt[n_exempt++] = (struct rule){ s->exempt[i].traffic, RULE_NO_GROUP };
+		exempt[n_exempt++] = (struct rule){ s->exempt[i].traffic, RULE_NO_GROUP };
+	for (uint32_t i = 0; i < policy->n_exempt && i < LIMIT_EXEMPTIONS; i++)
+		exempt[n_exempt++] = (struct rule){ policy->exempt[i].traffic, RULE_NO_GROUP };
 	d->blocked = b->blocked = ruleset_create(blocked, s->n_blocked, b->blocked);
 	d->exempt = b->exempt = ruleset_create(exempt, n_exempt, b->exempt);
 	return d->blocked != nullptr && d->exempt != nullptr ? 0 : ERR_NO_MEMORY;
@@ -255,7 +256,7 @@ static int add_dip(struct build *b, const struct ip_addr *dip)
 	d->bits_price = bps != 0 ? allowance_bits_price(bps) : 0;
 	b->walls->has_limits = b->walls->has_limits || pps != 0 || bps != 0;
 	if (b->store->settings.n_blocked > 0 && !dip_info_is_machine(store_lookup_dip(b->store, dip)))
-		TRY(add_operator_rules(b, d, policy->tenant));
+		TRY(add_operator_rules(b, d, policy));
 	if (policy->n_groups > 0)
 		return add_groups(b, d, policy);
 	return dip_policy_is_closed(policy) ? add_implicit_group(b, d, dip) : 0;

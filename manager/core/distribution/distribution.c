@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/announced.h"
 #include "manager/core/distribution/distribution_parts.h"
@@ -129,10 +130,30 @@ static void add_locator(const struct store *store, struct dip_policy *policy)
 	policy->locator = dip != NULL ? dip_info_published_locator(dip) : (struct ip_addr){ { 0 } };
 }
 
+// Agents get no quotas, so a tenant's exemptions travel with each of its policies.
+static int add_exemptions(const struct store *store, struct dip_policy *policy)
+{
+	const struct quota *quota = store_lookup_quota(store, policy->tenant);
+	memory_free(TAKE(policy->exempt));
+	policy->n_exempt = 0;
+	if (quota == nullptr || quota->n_exempt == 0)
+		return 0;
+	policy->exempt = memory_array(quota->n_exempt, sizeof *policy->exempt);
+	if (policy->exempt == nullptr)
+		return ERR_NO_MEMORY;
+	policy->n_exempt = quota->n_exempt;
+	memcpy(policy->exempt, quota->exempt, quota->n_exempt * sizeof *policy->exempt);
+	return 0;
+}
+
 int distribution_personalise(const struct distribution *d, const struct store *store, struct change *c)
 {
 	const char *mux = d->audience == AUDIENCE_MUX ? d->node : NULL;
 	if (c->key.kind == OBJECT_VIP && !c->is_delete && announced_derive(store, c->vip, mux) != 0) {
+		change_fini(c);
+		return ERR_NO_MEMORY;
+	}
+	if (c->key.kind == OBJECT_DIP_POLICY && !c->is_delete && add_exemptions(store, c->policy) != 0) {
 		change_fini(c);
 		return ERR_NO_MEMORY;
 	}

@@ -427,6 +427,19 @@ static void note_locator(struct cluster_state *s, const struct change *c)
 		         object_key_of(OBJECT_DIP_POLICY, policy));
 }
 
+// Notes a tenant's policies if this change of its quota may give them other exemptions (distribution_personalise).
+static void note_exemptions(struct cluster_state *s, const struct change *c)
+{
+	const struct quota *old = store_lookup_quota(&s->store, c->key.name);
+	const uint64_t tenant = addr_index_key_of_name(c->key.name);
+	const struct ip_addr *dip;
+	if ((old == nullptr || old->n_exempt == 0) && (c->is_delete || c->quota.n_exempt == 0))
+		return;
+	for (uint32_t i = 0; (dip = addr_index_at(&s->index.policies, tenant, i)) != nullptr; i++)
+		add_note(&s->audiences, topic_id_of_name(TOPIC_TENANT, c->key.name),
+		         object_key_of_addr(OBJECT_DIP_POLICY, dip));
+}
+
 void audiences_begin(struct audiences *a)
 {
 	a->is_open = true;
@@ -441,6 +454,8 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 	note_topics(s, &c->key);
 	if (c->key.kind == OBJECT_DIP)
 		note_locator(s, c);
+	if (c->key.kind == OBJECT_QUOTA)
+		note_exemptions(s, c);
 	if (c->key.kind != OBJECT_DIP || audiences_find_cover(&a->settings, addr) != nullptr)
 		return a->topics.code;
 	const bool was_listed = store_lookup_address(&s->store, addr) != nullptr;

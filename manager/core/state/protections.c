@@ -5,7 +5,6 @@
 #include "common/model/value_text.h"
 
 #include <stdarg.h>
-#include <string.h>
 
 __attribute__((format(printf, 2, 3))) static void add(struct lost_protections *lost, const char *format, ...)
 {
@@ -94,19 +93,19 @@ static void format_destination(const struct traffic *t, struct examples *e)
 	            t->peers.is_set ? IP_PREFIX_TEXT(&t->peers.prefix) : "any address", TRAFFIC_SERVICE_TEXT(t));
 }
 
-static void find_opened(const struct cluster_settings *before, const struct cluster_settings *after,
-                        struct lost_protections *lost)
+// Adds the entries of a list of destinations that the earlier list does not cover.
+static void find_opened(const char *field, const struct open_service *before, uint32_t n_before,
+                        const struct open_service *after, uint32_t n_after, struct lost_protections *lost)
 {
 	struct examples e = {};
-	for (uint32_t i = 0; i < after->n_open; i++) {
-		const struct traffic *t = &after->open[i].traffic;
+	for (uint32_t i = 0; i < n_after; i++) {
 		bool was_open = false;
-		for (uint32_t k = 0; k < before->n_open; k++)
-			was_open = was_open || traffic_covers(&before->open[k].traffic, t);
+		for (uint32_t k = 0; k < n_before; k++)
+			was_open = was_open || traffic_covers(&before[k].traffic, &after[i].traffic);
 		if (!was_open && e.n++ == 0)
-			format_destination(t, &e);
+			format_destination(&after[i].traffic, &e);
 	}
-	add_examples(lost, "walls.open", "VMs can reach", &e);
+	add_examples(lost, field, "VMs can reach", &e);
 }
 
 static void find_unblocked(const struct cluster_settings *before, const struct cluster_settings *after,
@@ -123,30 +122,6 @@ static void find_unblocked(const struct cluster_settings *before, const struct c
 	add_examples(lost, "walls.blocked", "no rule blocks all connections to", &e);
 }
 
-static bool exemption_covers(const struct exemption *outer, const struct exemption *inner)
-{
-	return (outer->tenant[0] == '\0' || strcmp(outer->tenant, inner->tenant) == 0) &&
-	       traffic_covers(&outer->traffic, &inner->traffic);
-}
-
-static void find_exempted(const struct cluster_settings *before, const struct cluster_settings *after,
-                          struct lost_protections *lost)
-{
-	struct examples e = {};
-	char text[NAME_BYTES + 32] = "all VMs can reach";
-	for (const struct exemption *x = after->exempt; x < after->exempt + after->n_exempt; x++) {
-		bool was_exempt = false;
-		for (uint32_t k = 0; k < before->n_exempt; k++)
-			was_exempt = was_exempt || exemption_covers(&before->exempt[k], x);
-		if (was_exempt || e.n++ > 0)
-			continue;
-		format_destination(&x->traffic, &e);
-		if (x->tenant[0] != '\0')
-			text_format(text, sizeof text, "the VMs of %s can reach", x->tenant);
-	}
-	add_examples(lost, "walls.exempt", text, &e);
-}
-
 static void compare_walls(const struct cluster_settings *before, const struct cluster_settings *after,
                           struct lost_protections *lost)
 {
@@ -161,12 +136,12 @@ static void compare_walls(const struct cluster_settings *before, const struct cl
 	if (before->link_local == WALL_CLOSED && after->link_local == WALL_OPEN)
 		add(lost, "walls.link_local opens: VMs can reach 169.254.0.0/16");
 	if (before->infrastructure == WALL_CLOSED || before->link_local == WALL_CLOSED)
-		find_opened(before, after, lost);
+		find_opened("walls.open", before->open, before->n_open, after->open, after->n_open, lost);
 	if (before->other_addresses == WALL_CLOSED && after->other_addresses == WALL_OPEN)
 		add(lost, "walls.other_addresses opens: VMs can reach the login NICs of muxes and hosts");
 	find_unblocked(before, after, lost);
 	if (before->n_blocked > 0)
-		find_exempted(before, after, lost);
+		find_opened("walls.exempt", before->exempt, before->n_exempt, after->exempt, after->n_exempt, lost);
 	compare_limits("walls.egress_pps", before->egress_pps, after->egress_pps, lost);
 	compare_limits("walls.egress_bps", before->egress_bps, after->egress_bps, lost);
 }

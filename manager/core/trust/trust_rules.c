@@ -77,6 +77,9 @@ static int check_quota(const struct store *s, const struct change *c, struct err
 {
 	if (!text_is_name(c->key.name))
 		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
+	for (uint32_t i = 0; !c->is_delete && i < c->quota.n_exempt; i++)
+		if (traffic_validate(&c->quota.exempt[i].traffic, err) != 0)
+			return error_prefix(err, "exempt[%u].", i);
 	const bool is_new = !c->is_delete && store_lookup_quota(s, c->key.name) == nullptr;
 	if (is_new && s->quotas.n >= LIMIT_QUOTAS)
 		return error_set(err, ERR_LIMIT, "the site holds %u quotas already, which is the limit", LIMIT_QUOTAS);

@@ -483,7 +483,8 @@ static void say_walls(json_t *steps, const struct explain_trace *t, const struct
 	const struct ip_prefix link_local = cluster_settings_link_local();
 	const bool is_closed = strcmp(a->reason, drop_reason_name(DROP_INFRASTRUCTURE)) == 0;
 	if (strcmp(a->reason, drop_reason_name(DROP_BLOCKED)) == 0)
-		say_wall(steps, "a rule of walls.blocked matches", "walls.exempt");
+		say_line(steps, "walls",
+		         "a rule of walls.blocked matches; an operator lifts it with `anantactl tenant set NAME --exempt`");
 	else if (is_closed && store_new_wall_is_closed(t->state, s->link_local) &&
 	         ip_prefix_contains(&link_local, &t->query.dst))
 		say_wall(steps, "169.254.0.0/16 is closed", "walls.link_local");

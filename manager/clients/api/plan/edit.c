@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/model/typed_port.h"
+#include "common/base/scope.h"
 #include "common/base/quantity.h"
 #include "common/model/typed_addr.h"
 
@@ -94,4 +96,36 @@ int edit_read_seconds(struct api_call *call, json_t *args, const char *field, ui
 		error_prefix(&call->err, "%s: ", field);
 	*seconds = (uint32_t)value;
 	return call->err.code != 0 ? api_bad_request(call) : 0;
+}
+
+// Parses a protocol's name, "all", or ports, which are those of TCP unless the text names UDP.
+static int parse_open_port(const char *text, struct traffic *ret_traffic, struct error *err)
+{
+	const struct field_word *protocol = field_word_parse(traffic_protocols, strcmp(text, "all") == 0 ? "any" : text);
+	struct typed_ports ports;
+	if (protocol != nullptr) {
+		*ret_traffic = (struct traffic){ .protocol = (uint8_t)protocol->value };
+		return 0;
+	}
+	TRY(typed_ports_parse(text, &ports, err));
+	if (ports.target != 0)
+		return error_set(err, ERR_INVALID, "must name no port to translate to, got \"%.40s\"", text);
+	*ret_traffic = (struct traffic){ .protocol = ports.protocol != 0 ? ports.protocol : TRAFFIC_TCP,
+		                             .first_port = ports.first,
+		                             .last_port = ports.last != 0 ? ports.last : ports.first };
+	return 0;
+}
+
+int edit_read_ports(const json_t *args, const char *field, uint32_t most, struct open_port *ret_ports, uint32_t *ret_n,
+                    struct error *err)
+{
+	const json_t *list = json_given(args, field);
+	TRY(edit_check_words(args, field, err));
+	if (json_array_size(list) > most)
+		return error_set(err, ERR_INVALID, "%s: has more than %u entries", field, most);
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (parse_open_port(json_string_value(json_array_get(list, i)), &ret_ports[i].traffic, err) != 0)
+			return error_prefix(err, "%s[%zu]: ", field, i);
+	*ret_n = (uint32_t)json_array_size(list);
+	return 0;
 }

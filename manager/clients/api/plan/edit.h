@@ -36,3 +36,7 @@ NODISCARD int edit_read_pair(const json_t *args, const char *field, const char *
 // absent. A failure is marked as a bad request.
 NODISCARD int edit_read_seconds(struct api_call *call, json_t *args, const char *field, uint32_t least, uint32_t most,
                                 uint32_t *seconds);
+
+// Reads a list of at most `most` ports and protocols, such as "22", "500/udp", "icmp" or "all".
+NODISCARD int edit_read_ports(const json_t *args, const char *field, uint32_t most, struct open_port *ret_ports,
+                              uint32_t *ret_n, struct error *err);

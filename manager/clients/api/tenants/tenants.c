@@ -170,7 +170,12 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 	change.is_delete &= !read_limit(args, "addresses", &change.quota.max_addresses);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++)
 		change.is_delete &= !read_limit(args, quota_kind_name(k), &change.quota.most[k]);
+	if (json_object_get(args, "exempt") != nullptr &&
+	    edit_read_ports(args, "exempt", LIMIT_EXEMPTIONS, change.quota.exempt, &change.quota.n_exempt, &call->err) != 0)
+		return api_bad_request(call);
+	change.is_delete &= change.quota.n_exempt == 0;
 	struct submission s = { .changes = { 1, 1, &change } };
+	TRY(schema_step_from(call->state.schema, call->managers, &s.changes, &s.schema, &call->err));
 	TRY(edit_submit(call, args, change.key, &s));
 	*ret_result = submission_result(&s, "set", json_pack("{s:s}", "tenant", tenant));
 	return 0;

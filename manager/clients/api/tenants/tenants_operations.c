@@ -26,13 +26,17 @@ static const struct operation operations[] = {
 	{ .name = "tenant.set",
 	  .method = "PATCH",
 	  .path = "/v1/tenants/{tenant}",
-	  .summary = "Set a tenant's quotas",
+	  .summary = "Set a tenant's quotas and exemptions",
 	  .text = "A quota that is absent stays, and null removes one.",
-	  .arguments =
-	      ARGUMENTS(ARG_TENANT, ARG_QUOTA("max_vips", "VIPs"), ARG_QUOTA("max_endpoints", "endpoints"),
-	                ARG_QUOTA("max_ports", "SNAT ports"), ARG_QUOTA("max_groups", "security groups"),
-	                ARG_QUOTA("max_mb", "megabytes of documents"), ARG_QUOTA("max_networks", "private networks"),
-	                ARG_QUOTA("max_addresses", "IPv4 addresses in their subnets"), ARG_IF_VERSION, ARG_DRY_RUN),
+	  .arguments = ARGUMENTS(
+		  ARG_TENANT, ARG_QUOTA("max_vips", "VIPs"), ARG_QUOTA("max_endpoints", "endpoints"),
+		  ARG_QUOTA("max_ports", "SNAT ports"), ARG_QUOTA("max_groups", "security groups"),
+		  ARG_QUOTA("max_mb", "megabytes of documents"), ARG_QUOTA("max_networks", "private networks"),
+		  ARG_QUOTA("max_addresses", "IPv4 addresses in their subnets"),
+		  ARG("exempt", ARG_JSON, IN_BODY,
+	          "The ports and protocols that its VMs may connect to in spite of `walls.blocked`, like `25` or `all`.",
+	          .shape = "[string]|null"),
+		  ARGS_EDIT),
 	  .result = "{tenant: string, ...Change}",
 	  .run = tenants_set },
 	{ .name = "tenant.close",
@@ -60,6 +64,7 @@ static const struct shape shapes[] = {
 	{ "Tenant",
 	  "{tenant: string, max_vips: integer|null, max_endpoints: integer|null, max_ports: integer|null, max_groups: "
 	  "integer|null, max_mb: integer|null, max_networks?: integer|null, max_addresses?: integer|null, "
+	  "exempt?: [string] (From `walls.blocked`), "
 	  "vips: integer, endpoints: integer, ports: integer, groups: integer, bytes: integer, history_bytes: "
 	  "integer|null, events: integer|null, connections: integer|null, requests: integer|null, delayed: integer|null}",
 	  "A tenant's quotas, and what it uses of the site and of the leader." },

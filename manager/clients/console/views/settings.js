@@ -4,18 +4,16 @@ import { h } from "../base/dom.js";
 import { Poll } from "../data/poll.js";
 import { card, facts, heading, loaded, prose } from "../widgets/parts.js";
 import { table } from "../widgets/table.js";
-import { link } from "./links.js";
 
 /** @import {Shapes} from "../data/api.js" */
-/** @typedef {{ tenant?: string, protocol?: string | number, ports?: string | number, prefix?: string }} Rule */
+/** @typedef {{ protocol?: string | number, ports?: string | number, prefix?: string }} Rule */
 
 const EVERY_MS = 5000;
 
-/** @param {string} name @param {Rule[] | undefined} rules @param {string} none @param {boolean} [hasTenants] */
-function ruleCard(name, rules, none, hasTenants) {
+/** @param {string} name @param {Rule[] | undefined} rules @param {string} none */
+function ruleCard(name, rules, none) {
   if (!rules?.length) return card(name, null, h("p.padded.muted", {}, prose(none)));
   return card(name, null, table(name, rules, (rule) => rules.indexOf(rule), [
-    Boolean(hasTenants) && ["Tenant", ({ tenant }) => (tenant ? link("tenant", tenant) : "All VMs"), "breakable"],
     ["Service", ({ protocol = "any", ports = "" }) => (protocol === "any" ? "Everything" : `${protocol} ${ports}`.toUpperCase())],
     ["Destination", ({ prefix }) => prefix ?? "Any address", "breakable"],
   ]));
@@ -34,7 +32,7 @@ export function settingsView() {
     loaded(settings, (data) => h("div.split", {},
       h("div.stack", {},
         ruleCard("Blocked services", data.walls?.blocked, "Nothing is blocked. The setting `walls.blocked` closes a port for all VMs."),
-        ruleCard("Exemptions", data.walls?.exempt, "Nobody is exempt. The setting `walls.exempt` opens a blocked service for a tenant.", true),
+        ruleCard("Exemptions for all VMs", data.walls?.exempt, "There are none. The setting `walls.exempt` lists them, and a tenant's page has its own."),
         ruleCard("Open services of the infrastructure", data.walls?.open, "None is open. The setting `walls.open` lists them.")),
       card("Infrastructure", null, facts([
         ["Managers, muxes, hosts and gateways", wallState(data, "infrastructure")],

@@ -36,6 +36,7 @@ const quotas = (tenant) =>
     quota("SNAT ports", tenant.ports, tenant.max_ports),
     quota("Security groups", tenant.groups, tenant.max_groups),
     quota("Configuration", tenant.bytes, tenant.max_mb && tenant.max_mb * 2 ** 20, (bytes) => scaled(bytes, "B")),
+    ...(tenant.exempt ? [/** @type {ReturnType<typeof quota>} */ (["Exempt ports", tenant.exempt.join(", "), "in spite of the site's rules"])] : []),
   ]);
 
 /** @param {Shapes["Pool"][]} pools @param {string} tenant */

@@ -194,7 +194,7 @@ START_TEST(the_settings_have_their_stated_limits)
 		{ "'walls':{'prefixes':[<'10.@.0.0/16'>]}", 0, 8 },
 		{ "'walls':{'open':[<{'prefix':'10.0.0.@/32','protocol':'udp','ports':'53'}>]}", 0, 12 },
 		{ "'walls':{'blocked':[<{'prefix':'10.0.0.@/32'}>]}", 0, 12 },
-		{ "'walls':{'exempt':[<{'tenant':'t@'}>]}", 0, 16 },
+		{ "'walls':{'exempt':[<{'prefix':'10.0.0.@/32'}>]}", 0, 12 },
 		{ "'hosts':{'prefixes':[<'10.@.0.0/16'>]}", 0, 8 },
 		{ 0 },
 	};

@@ -6,7 +6,6 @@
 
 #include "common/base/scope.h"
 #include "common/model/typed_addr.h"
-#include "common/model/typed_port.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/names/vip_find.h"
@@ -164,38 +163,6 @@ static int run_edit(struct api_call *call, const json_t *args, struct vip_edit e
 	return code;
 }
 
-// Parses a protocol's name, "all", or ports, which are those of TCP unless the text names UDP.
-static int parse_open_port(const char *text, struct traffic *ret_traffic, struct error *err)
-{
-	const struct field_word *protocol = field_word_parse(traffic_protocols, strcmp(text, "all") == 0 ? "any" : text);
-	struct typed_ports ports;
-	if (protocol != nullptr) {
-		*ret_traffic = (struct traffic){ .protocol = (uint8_t)protocol->value };
-		return 0;
-	}
-	TRY(typed_ports_parse(text, &ports, err));
-	if (ports.target != 0)
-		return error_set(err, ERR_INVALID, "a floating IP translates no ports, got \"%.40s\"", text);
-	*ret_traffic = (struct traffic){ .protocol = ports.protocol != 0 ? ports.protocol : TRAFFIC_TCP,
-		                             .first_port = ports.first,
-		                             .last_port = ports.last != 0 ? ports.last : ports.first };
-	return 0;
-}
-
-static int read_open_ports(const json_t *args, struct vip_edit *edit, struct error *err)
-{
-	const json_t *list = json_given(args, "open");
-	TRY(edit_check_words(args, "open", err));
-	if (json_array_size(list) > LIMIT_OPEN_PORTS)
-		return error_set(err, ERR_INVALID, "open: has more than %u entries; use a security group", LIMIT_OPEN_PORTS);
-	edit->sets_open = list != nullptr;
-	edit->n_open = (uint32_t)json_array_size(list);
-	for (uint32_t i = 0; i < edit->n_open; i++)
-		if (parse_open_port(json_string_value(json_array_get(list, i)), &edit->open[i].traffic, err) != 0)
-			return error_prefix(err, "open[%u]: ", i);
-	return 0;
-}
-
 int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct vip_edit edit = { .kind = VIP_EDIT_GIVE,
@@ -209,7 +176,8 @@ int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 			call,
 			"tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%.63s\"",
 			json_get_text(args, "tenant"));
-	if (read_open_ports(args, &edit, &call->err) != 0)
+	edit.sets_open = json_given(args, "open") != nullptr;
+	if (edit_read_ports(args, "open", LIMIT_OPEN_PORTS, edit.open, &edit.n_open, &call->err) != 0)
 		return api_bad_request(call);
 	return run_edit(call, args, edit, "given", ret_result);
 }

@@ -357,8 +357,8 @@ START_TEST(a_blocked_port_is_closed_to_members_on_every_way)
 		EXPECT_DROP(DB, tcp(DB, "10.0.0.6", 4000, "10.0.0.5", 25, TCP_SYN), DROP_BLOCKED);
 		EXPECT_DROP(DB, tcp(DB, "10.0.0.6", 4000, "10.0.0.7", 25, TCP_SYN), DROP_BLOCKED);
 		EXPECT(DB, tcp(DB, "10.0.0.6", 4000, "10.0.0.7", 26, TCP_SYN), UPLINK, DB_DIP, FAR_DIP);
-		fixture_change(&f, test_put_policy(addr(DB_DIP), "shop", ""));
-		fixture_change(&f, test_put_exempt(&f.store.settings, "shop", "out any to anywhere"));
+		fixture_change(&f, test_with_exemption(test_put_policy(addr(DB_DIP), "shop", ""),
+		                                       test_rule("out any to anywhere").traffic));
 		EXPECT(DB, tcp(DB, "10.0.0.6", 4000, CLIENT, 25, TCP_SYN), UPLINK, "203.0.113.50", CLIENT);
 	}
 }

@@ -290,7 +290,7 @@ START_TEST(a_blocked_port_is_closed_on_every_way_out)
 		ck_assert_int_eq(send_segment(fixture_ip6(src), fixture_ip6(SERVER), TCP_SYN).reason, DROP_BLOCKED);
 		ck_assert_int_eq(send_datagram(src, SERVER, 80).reason, DROP_BLOCKED);
 		ck_assert_int_eq(send_datagram(src, SERVER, 81).verdict, AGENT_TO_UPLINK);
-		fixture_change(&f, test_put_exempt(&f.store.settings, "", "out any to " SERVER "/32"));
+		fixture_change(&f, test_put_exempt(&f.store.settings, "out any to " SERVER "/32"));
 		ck_assert_int_eq(send_segment(src, SERVER, TCP_SYN).verdict, AGENT_TO_UPLINK);
 		fixture_fini(&f);
 	}

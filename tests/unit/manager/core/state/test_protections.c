@@ -58,10 +58,10 @@ START_TEST(a_new_exemption_is_a_lost_protection)
 	struct cluster_settings after = before;
 	struct lost_protections lost;
 	struct error err = {};
-	ck_assert_int_eq(settings_edit_apply(&after, "walls.exempt+={\"tenant\":\"mail\"}", nullptr, &err), 0);
+	ck_assert_int_eq(settings_edit_apply(&after, "walls.exempt+={\"prefix\":\"192.0.2.25/32\"}", nullptr, &err), 0);
 	protections_compare_settings(&store, &before, &after, &lost);
 	ck_assert_uint_eq(lost.n, 1);
-	ck_assert_str_eq(lost.items[0], "walls.exempt: the VMs of mail can reach any address (any)");
+	ck_assert_str_eq(lost.items[0], "walls.exempt: VMs can reach 192.0.2.25/32 (any)");
 	protections_compare_settings(&store, &after, &before, &lost);
 	ck_assert_uint_eq(lost.n, 0);
 	ck_assert_int_eq(settings_edit_apply(&after, "walls.exempt+={}", nullptr, &err), ERR_INVALID);
