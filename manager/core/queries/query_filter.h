@@ -5,7 +5,10 @@
 //   DIP        address, the VM's name
 //   host, mux  name, addresses
 //   group      TENANT/NAME
+//   network    NAME@TENANT, subnets
+//   pool       name, ranges
 //   others     the name in their key
+// An address, a prefix or a range also finds the subnets and ranges that it overlaps.
 // The address of a member or a private VIP is ADDRESS%NETWORK@TENANT, or its DIP.
 #pragma once
 
@@ -16,6 +19,8 @@ struct query_matcher {
 	const struct query_filter *filter;
 	struct selector selector;
 	bool may_be_address; // the text
+	bool has_range;
+	struct addr_range range; // that the text names
 	const struct block_index *blocks; // the leader sets it. Without it, any text passes a private VIP
 };
 

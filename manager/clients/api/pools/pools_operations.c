@@ -11,7 +11,8 @@ static const struct operation operations[] = {
 	  .path = "/v1/pools",
 	  .summary = "List the pools and their usage",
 	  .arguments =
-	      ARGUMENTS(ARG("q", ARG_TEXT, IN_QUERY, "Only pools with this text in their name, in any case."), ARGS_PAGE),
+	      ARGUMENTS(ARG("q", ARG_TEXT, IN_QUERY, "Only pools with this text in their name or addresses, in any case."),
+	                ARGS_PAGE),
 	  .result = "Page<Pool>",
 	  .is_shared = true,
 	  .run = pools_list },

@@ -6,21 +6,34 @@
 #include <strings.h>
 
 #include "common/base/scope.h"
+#include "common/model/value_text.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/tenants/tenants.h"
+#include "manager/clients/rpc/access_client.h"
 #include "manager/core/queries/query_filter.h"
 
 #define PER_KIND_DEFAULT 8
 #define SCAN_PAGES_MAX 8 // of the leader: enough for all VIPs and hosts
 
+struct search;
+
+struct searched_kind {
+	enum object_kind kind;
+	void (*find)(struct search *s);
+	void (*add)(struct search *s, const void *object, const struct query *q); // for the objects that a query returns
+};
+
 struct search {
 	struct api_call *call;
+	const struct searched_kind *row; // that is being searched
+	const char *typed;
 	struct search_words words;
 	uint32_t per_kind;
 	uint32_t n_of_kind; // matches of the kind that is being searched
 	json_t *exact; // this and `partial` hold the matches by their paths
 	json_t *partial;
+	json_t *vms; // the names of those that were found, each with its host and tenant
 	bool is_complete;
 };
 
@@ -76,8 +89,9 @@ static void add_match(struct search *s, struct match m)
 	json_decref(m.detail);
 }
 
-static void add_vip(struct search *s, const struct vip_config *vip, const struct query *q)
+static void add_vip(struct search *s, const void *object, const struct query *q)
 {
+	const struct vip_config *vip = object;
 	char addr[IP_ADDR_TEXT_BYTES];
 	const bool has_name = vip->name[0] != '\0';
 	ip_addr_format(&vip->vip, addr);
@@ -87,18 +101,29 @@ static void add_vip(struct search *s, const struct vip_config *vip, const struct
 	                             q->by == QUERY_KEY || q->by == QUERY_NAMED });
 }
 
-static void add_dip(struct search *s, const struct dip_info *dip, const struct query *q)
+// Adds a DIP. A VM that is found by its name is added once, with its first address.
+static void add_dip(struct search *s, const void *object, const struct query *q)
 {
+	const struct dip_info *dip = object;
+	const struct dip_policy *policy = store_lookup_policy(&s->call->state, &dip->dip);
 	char addr[IP_ADDR_TEXT_BYTES];
-	const bool is_vm = q->by != QUERY_KEY && q->by != QUERY_PREFIX && query_text_is_in(s->words.text, dip->vm);
+	char vm[3 * NAME_BYTES];
+	const bool is_vm = q->by != QUERY_KEY && q->by != QUERY_PREFIX && !dip_info_is_shared(dip) &&
+	                   query_text_is_in(s->words.text, dip->vm);
+	text_format(vm, sizeof vm, "%s %s %s", dip->vm, dip->host, policy != nullptr ? policy->tenant : "");
+	if (is_vm && json_object_get(s->vms, vm) != nullptr)
+		return;
+	if (is_vm)
+		json_object_set_new(s->vms, vm, json_true());
 	ip_addr_format(&dip->dip, addr);
 	json_t *detail = json_sprintf("%s%s on %s", is_vm ? addr : dip->vm, dip->is_stopped ? ", stopped" : "", dip->host);
 	add_match(s, (struct match){ is_vm ? "vm" : "dip", "addresses", addr, is_vm ? dip->vm : addr, detail,
 	                             q->by == QUERY_KEY });
 }
 
-static void add_node(struct search *s, const struct node_info *node, const struct query *q)
+static void add_node(struct search *s, const void *object, const struct query *q)
 {
+	const struct node_info *node = object;
 	const bool is_mux = q->kind == OBJECT_MUX;
 	const bool has_addr =
 		s->words.is_addr && (ip_addr_equal(&node->addr, &s->words.addr) || ip_addr_equal(&node->addr6, &s->words.addr));
@@ -106,11 +131,28 @@ static void add_node(struct search *s, const struct node_info *node, const struc
 	                             json_from_addr(&node->addr), has_addr || q->by == QUERY_OUTSIDE });
 }
 
-static void add_group(struct search *s, const struct security_group *g)
+static void add_group(struct search *s, const void *object, const struct query *q)
 {
+	const struct security_group *g = object;
 	char id[2 * NAME_BYTES];
 	text_format(id, sizeof id, "%s/%s", g->tenant, g->name);
 	add_match(s, (struct match){ "group", "groups", id, g->name, json_sprintf("tenant %s", g->tenant), false });
+}
+
+static void add_network(struct search *s, const void *object, const struct query *q)
+{
+	const struct network *n = object;
+	char id[2 * NAME_BYTES];
+	text_format(id, sizeof id, "%s/%s", n->tenant, n->name);
+	json_t *detail = json_sprintf("%s, tenant %s", IP_PREFIX_TEXT(&n->subnets[0]), n->tenant);
+	add_match(s, (struct match){ "network", "networks", id, n->name, detail, false });
+}
+
+static void add_pool(struct search *s, const void *object, const struct query *q)
+{
+	const struct pool *p = object;
+	json_t *detail = json_string(p->n_ranges > 0 ? ADDR_RANGE_TEXT(&p->ranges[0]) : "");
+	add_match(s, (struct match){ "pool", "pools", p->name, p->name, detail, false });
 }
 
 // ---- queries ----
@@ -120,21 +162,14 @@ static void add_query_matches(struct search *s, struct query q)
 {
 	struct api_call *call = s->call;
 	q.limit = s->per_kind + 1;
+	q.with |= q.kind == OBJECT_DIP ? WITH_POLICY : 0;
 	q.max_pages = SCAN_PAGES_MAX;
 	if (call->err.code != 0 || s->n_of_kind > s->per_kind || api_query(call, q) != 0)
 		return;
 	s->is_complete &= client_next_cursor(call->client) == nullptr;
 	const struct paged_array *found = store_objects(&call->state, q.kind);
-	for (uint32_t i = 0; i < (q.kind == OBJECT_DIP ? store_n_addresses(&call->state) : found->n); i++) {
-		if (q.kind == OBJECT_VIP)
-			add_vip(s, store_at(found, i), &q);
-		else if (q.kind == OBJECT_DIP)
-			add_dip(s, store_address(&call->state, i), &q);
-		else if (q.kind == OBJECT_GROUP)
-			add_group(s, store_at(found, i));
-		else
-			add_node(s, store_at(found, i), &q);
-	}
+	for (uint32_t i = 0; i < (q.kind == OBJECT_DIP ? store_n_addresses(&call->state) : found->n); i++)
+		s->row->add(s, q.kind == OBJECT_DIP ? store_address(&call->state, i) : store_at(found, i), &q);
 }
 
 static void scan_kind(struct search *s, enum object_kind kind)
@@ -205,6 +240,37 @@ static void find_groups(struct search *s)
 		scan_kind(s, OBJECT_GROUP);
 }
 
+// Finds the networks or pools by name, or by the addresses that they have. A typed prefix keeps its length.
+static void find_ranges(struct search *s)
+{
+	struct query q = query_all(s->row->kind, 0);
+	struct addr_range range;
+	query_filter_set_text(q.filter.text, sizeof q.filter.text, s->typed);
+	if (addr_range_parse(q.filter.text, &range, &(struct error){}) == 0)
+		add_query_matches(s, q);
+	else
+		scan_kind(s, q.kind);
+}
+
+// Finds the access tokens by a part of their name, or by their whole ID.
+static void find_tokens(struct search *s)
+{
+	struct access_request r = { .step = ACCESS_LIST };
+	for (uint32_t n_pages = 0; n_pages == 0 || (r.id[0] != '\0' && n_pages < SCAN_PAGES_MAX); n_pages++) {
+		SCOPED(access_reply_fini) struct access_reply reply = {};
+		if (s->words.is_addr || s->call->err.code != 0 ||
+		    access_client_ask(s->call->client, &r, &reply, &s->call->err) != 0)
+			return;
+		for (uint32_t i = 0; i < reply.n_tokens; i++) {
+			const struct access_token *t = &reply.tokens[i];
+			if (is_typed(s, t->id) || (t->kind == ACCESS_TOKEN && query_text_is_in(s->words.text, t->name)))
+				add_match(s, (struct match){ "token", "tokens", t->id, t->name, json_string(t->id), false });
+		}
+		memcpy(r.id, reply.next, sizeof r.id);
+	}
+	s->is_complete &= r.id[0] == '\0';
+}
+
 static void ask_for_tenants(struct search *s, const char *from)
 {
 	json_auto_t *args = json_pack("{s:s, s:s, s:i}", "q", s->words.text, "cursor", from, "limit", (int)s->per_kind + 1);
@@ -230,6 +296,15 @@ static void find_tenants(struct search *s)
 	ask_for_tenants(s, "");
 }
 
+// The kinds of objects that are searched, in the order of their matches. A test holds this against the table of all kinds.
+static const struct searched_kind kinds[] = {
+	{ OBJECT_VIP, find_vips, add_vip },       { OBJECT_DIP, find_dips, add_dip },
+	{ OBJECT_HOST, find_hosts, add_node },    { OBJECT_MUX, find_muxes, add_node },
+	{ OBJECT_GROUP, find_groups, add_group }, { OBJECT_NETWORK, find_ranges, add_network },
+	{ OBJECT_POOL, find_ranges, add_pool },   { OBJECT_QUOTA, find_tenants },
+	{ OBJECT_ACCESS, find_tokens },
+};
+
 // Parses the search text, and replaces a member of a private network with its DIP. Text that names no member is kept,
 // since it may still be a part of a member's name.
 static struct search_words read_words(struct client *client, const char *typed)
@@ -242,9 +317,10 @@ static struct search_words read_words(struct client *client, const char *typed)
 
 int search_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	static void (*const finders[])(struct search * s) = { find_vips,  find_dips,   find_hosts,
-		                                                  find_muxes, find_groups, find_tenants };
+	json_auto_t *vms = json_object();
 	struct search s = { .call = call,
+		                .typed = json_get_text(args, "q"),
+		                .vms = vms,
 		                .words = read_words(call->client, json_get_text(args, "q")),
 		                .is_complete = true };
 	if (s.words.text[0] == '\0')
@@ -253,9 +329,9 @@ int search_run(struct api_call *call, json_t *args, json_t **ret_result)
 		json_given(args, "per_kind") != nullptr ? (uint32_t)json_get_number(args, "per_kind") : PER_KIND_DEFAULT;
 	s.exact = json_object();
 	s.partial = json_object();
-	for (size_t i = 0; i < countof(finders); i++) {
+	for (s.row = kinds; s.row < kinds + countof(kinds); s.row++) {
 		s.n_of_kind = 0;
-		finders[i](&s);
+		s.row->find(&s);
 	}
 	json_t *items = json_array();
 	json_object_update_new(s.exact, s.partial);

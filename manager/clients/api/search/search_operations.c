@@ -7,14 +7,13 @@ static const struct operation operations[] = {
 	  .path = "/v1/search",
 	  .summary = "Find objects by name or address",
 	  .text = "Exact matches come first. A whole address, also with a port or in a URL, finds its object and the VIPs "
-	          "that use it as a DIP. "
+	          "that use it as a DIP. An address or a prefix also finds its networks and pools. "
 	          "The search for a part of a name stops after about 60,000 objects of a kind.",
 	  .arguments = ARGUMENTS(
 		  ARG("q", ARG_TEXT, IN_QUERY, "A name or an address, or a part of one, in any case.", .is_required = true),
 		  ARG("per_kind", ARG_NUMBER, IN_QUERY, "The largest number of matches of each kind. The default is 8.",
 	          .least = 1, .most = 100)),
 	  .result = "{items: [SearchMatch], complete: boolean (false: there may be further matches)}",
-	  .is_shared = true,
 	  .run = search_run },
 	{ .name = "name.list",
 	  .method = "GET",
@@ -31,7 +30,8 @@ static const struct operation operations[] = {
 
 static const struct shape shapes[] = {
 	{ "SearchMatch",
-	  "{kind: 'vip'|'dip'|'vm'|'host'|'mux'|'group'|'tenant', id: string (as in its path; of a VM, its DIP), title: "
+	  "{kind: 'vip'|'dip'|'vm'|'host'|'mux'|'group'|'network'|'pool'|'token'|'tenant', id: string (as in its path; of "
+	  "a VM, its DIP), title: "
 	  "string, detail: string, path: string (of the API), exact: boolean}",
 	  "An object that a search has found." },
 	{ "AddressName",

@@ -426,6 +426,58 @@ START_TEST(a_search_puts_what_was_typed_first)
 }
 END_TEST
 
+static size_t count_matches(const char *text, const char *kind)
+{
+	const json_t *items = items_of("search", JSON("{s:s}", "q", text));
+	size_t n = 0;
+	for (size_t i = 0; i < json_array_size(items); i++)
+		n += strcmp(json_get_text(json_array_get(items, i), "kind"), kind) == 0;
+	return n;
+}
+
+START_TEST(a_search_finds_each_kind_of_the_table_once)
+{
+	static const struct {
+		const char *match;
+		const char *texts[6];
+	} rows[OBJECT_KINDS_END] = {
+		[OBJECT_VIP] = { "vip", { "app-12" } },
+		[OBJECT_DIP] = { "vm", { "twin", "TWI" } },
+		[OBJECT_HOST] = { "host", { "host00002" } },
+		[OBJECT_MUX] = { "mux", { "mux007" } },
+		[OBJECT_GROUP] = { "group", { "tenant00003/servers" } },
+		[OBJECT_NETWORK] = { "network",
+		                     { "prod", "prod@shop", "172.20.3.0/24", "172.20.3.77", "172.20", "fd12::/64" } },
+		[OBJECT_POOL] = { "pool", { "PUB", "203.0.113.0/24", "203.0.113.9", "http://203.0.113.9/", "203.0." } },
+		[OBJECT_QUOTA] = { "tenant", { "tenant00003" } },
+		[OBJECT_ACCESS] = { "token", { "deploy" } },
+	};
+	// These are found as the object, tenant or server that they belong to, or have no name.
+	static const char others[] = " cluster settings keys history dip-policy freed-policy former-dip block-rest rest "
+								 "locator-rest grant standing manager gateway join token ";
+	begin(4, false);
+	CHECK_RUN("ctl settings set networks.prefixes=100.64.0.0/16,fd00:a::/32", 0, "");
+	run("network.put", JSON("{s:s, s:s, s:{s:[s, s]}}", "tenant", "shop", "network", "prod", "document", "subnets",
+	                        "172.20.3.0/24", "fd12::/64"));
+	run("member.put", JSON("{s:s, s:s, s:s, s:s, s:s}", "tenant", "shop", "network", "prod", "vm", "twin", "host",
+	                       "host00001", "interface", "tap-twin"));
+	ck_assert_uint_eq(json_array_size(items_of("address.list", JSON("{s:s}", "q", "twin"))), 2);
+	CHECK_RUN("ctl pool create public 203.0.113.0/24", 0, "");
+	run("access.create", JSON("{s:s, s:s}", "name", "deploy", "role", "viewer"));
+	for (enum object_kind kind = 0; kind < OBJECT_KINDS_END; kind++) {
+		const char *name = object_type_of(kind)->name;
+		if (name == nullptr || object_is_mark(kind))
+			continue;
+		const bool is_other = strstr(others, json_string_value(keep(json_sprintf(" %s ", name)))) != nullptr;
+		ck_assert_msg(is_other == (rows[kind].match == nullptr), "is the kind %s searched?", name);
+		for (size_t i = 0; i < 6 && rows[kind].texts[i] != nullptr; i++)
+			ck_assert_msg(count_matches(rows[kind].texts[i], rows[kind].match) == 1, "%s", rows[kind].texts[i]);
+	}
+	ck_assert_uint_eq(count_matches("172.20.4.0/24", "network") + count_matches("203.0.114.9", "pool"), 0);
+	end();
+}
+END_TEST
+
 START_TEST(a_tenant_finds_only_its_own)
 {
 	static const struct {
@@ -471,5 +523,5 @@ SUITE_MAIN("api-vips", a_tenant_finds_only_its_own, pages_have_exactly_the_vips_
            a_page_fetches_no_more_in_a_large_cluster, the_largest_vip_takes_one_request_and_has_a_small_status,
            a_query_finds_each_holder_of_several_dips_once, a_page_ends_where_the_findings_that_it_has_read_end,
            pages_of_leases_and_blocks_make_up_the_whole_list, pages_of_tenants_merge_quotas_and_usage,
-           a_search_puts_what_was_typed_first,
+           a_search_puts_what_was_typed_first, a_search_finds_each_kind_of_the_table_once,
            the_managers_refuse_a_change_of_a_pool_or_quota_that_was_read_before_another)
