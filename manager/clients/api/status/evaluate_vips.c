@@ -35,6 +35,8 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 				"take the backend out of the VIP, or bring it back with `anantactl join` or `anantactl host attach`";
 		else if (n == 0 && dip_info_is_machine(store_lookup_dip(state, dip)))
 			repair = DIP_HEALTH_SERVER_REPAIR;
+		else if (n == 0)
+			repair = "check the service in the VM: it must run, listen on that port, and pass the probe";
 		if (n++ == 0)
 			text_format(buf, size, ": %s %s", IP_ADDR_TEXT(dip), dip_health_format(&h, false, health));
 	}
