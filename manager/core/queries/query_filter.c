@@ -46,7 +46,7 @@ static bool is_in_addr(const struct query_matcher *m, const struct ip_addr *addr
 	return m->may_be_address && !ip_addr_is_unspecified(addr) && query_text_is_in(m->filter->text, IP_ADDR_TEXT(addr));
 }
 
-static bool is_in_range(const struct query_matcher *m, struct addr_range range)
+bool query_matcher_has_range(const struct query_matcher *m, struct addr_range range)
 {
 	return m->has_range ? addr_range_overlaps(&m->range, &range) : is_in_addr(m, &range.first);
 }
@@ -76,7 +76,6 @@ static bool has_text(const struct query_matcher *m, enum object_kind kind, const
 	const struct node_info *node = object;
 	const struct security_group *group = object;
 	const struct network *network = object;
-	const struct pool *pool = object;
 	if (kind == OBJECT_VIP && vip->is_private && is_in_private_address(m, &vip->vip))
 		return true;
 	if (kind == OBJECT_DIP && m->blocks != nullptr && is_in_private_address(m, &dip->dip))
@@ -88,11 +87,8 @@ static bool has_text(const struct query_matcher *m, enum object_kind kind, const
 	if (kind == OBJECT_HOST || kind == OBJECT_MUX)
 		return query_text_is_in(text, node->name) || is_in_addr(m, &node->addr) || is_in_addr(m, &node->addr6) ||
 		       is_in_addr(m, &node->outside.addrs[0]) || is_in_addr(m, &node->outside.addrs[1]);
-	for (uint32_t i = 0; kind == OBJECT_POOL && i < pool->n_ranges; i++)
-		if (is_in_range(m, pool->ranges[i]))
-			return true;
 	for (uint32_t i = 0; kind == OBJECT_NETWORK && i < network->n_subnets; i++)
-		if (is_in_range(m, addr_range_of_prefix(&network->subnets[i])))
+		if (query_matcher_has_range(m, addr_range_of_prefix(&network->subnets[i])))
 			return true;
 	if (kind == OBJECT_NETWORK)
 		return is_in_pair(text, network->name, '@', network->tenant);

@@ -6,9 +6,7 @@
 //   host, mux  name, addresses
 //   group      TENANT/NAME
 //   network    NAME@TENANT, subnets
-//   pool       name, ranges
 //   others     the name in their key
-// An address, a prefix or a range also finds the subnets and ranges that it overlaps.
 // The address of a member or a private VIP is ADDRESS%NETWORK@TENANT, or its DIP.
 #pragma once
 
@@ -29,6 +27,10 @@ NODISCARD int query_matcher_init(struct query_matcher *m, const struct query_fil
 
 // Returns true if the object passes the filter. It ignores is_impaired, which depends on other objects.
 bool query_matcher_passes(const struct query_matcher *m, enum object_kind kind, const void *object);
+
+// Returns true if the text is an address, a prefix or a range that overlaps this range, or else a part of its first
+// address.
+bool query_matcher_has_range(const struct query_matcher *m, struct addr_range range);
 
 // Copies a user's search text into a member of a filter, without the spaces around it. Text that no name can contain is
 // replaced by text that finds nothing.

@@ -55,16 +55,26 @@ static json_t *make_pool(const struct pool *pool)
 	return document;
 }
 
+static bool pool_has_text(const struct pool *pool, const struct query_matcher *m)
+{
+	for (uint32_t i = 0; i < pool->n_ranges; i++)
+		if (query_matcher_has_range(m, pool->ranges[i]))
+			return true;
+	return query_text_is_in(m->filter->text, pool->name);
+}
+
 int pools_list(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	char next[NAME_BYTES];
-	struct query query = query_all(OBJECT_POOL, 0);
-	query_filter_set_text(query.filter.text, sizeof query.filter.text, json_get_text(args, "q"));
-	TRY(page_query(call, args, query, next));
+	struct query_filter filter = {};
+	struct query_matcher m;
+	query_filter_set_text(filter.text, sizeof filter.text, json_get_text(args, "q"));
+	TRY(query_matcher_init(&m, &filter, &call->err));
+	TRY(api_query(call, query_all(OBJECT_POOL, 0)));
 	json_t *pools = json_array();
 	for (uint32_t i = 0; i < call->state.pools.n; i++)
-		json_array_append_new(pools, make_pool(store_at(&call->state.pools, i)));
-	*ret_result = page_make(pools, next);
+		if (pool_has_text(store_at(&call->state.pools, i), &m))
+			json_array_append_new(pools, make_pool(store_at(&call->state.pools, i)));
+	*ret_result = page_cut(pools, args, "pool");
 	return 0;
 }
 

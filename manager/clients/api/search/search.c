@@ -9,6 +9,7 @@
 #include "common/model/value_text.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/pools/pools.h"
 #include "manager/clients/api/tenants/tenants.h"
 #include "manager/clients/rpc/access_client.h"
 #include "manager/core/queries/query_filter.h"
@@ -19,7 +20,6 @@
 struct search;
 
 struct searched_kind {
-	enum object_kind kind;
 	void (*find)(struct search *s);
 	void (*add)(struct search *s, const void *object, const struct query *q); // for the objects that a query returns
 };
@@ -148,13 +148,6 @@ static void add_network(struct search *s, const void *object, const struct query
 	add_match(s, (struct match){ "network", "networks", id, n->name, detail, false });
 }
 
-static void add_pool(struct search *s, const void *object, const struct query *q)
-{
-	const struct pool *p = object;
-	json_t *detail = json_string(p->n_ranges > 0 ? ADDR_RANGE_TEXT(&p->ranges[0]) : "");
-	add_match(s, (struct match){ "pool", "pools", p->name, p->name, detail, false });
-}
-
 // ---- queries ----
 
 // Runs a query, and adds its objects as matches. Does nothing after a failure, or if the kind has enough matches.
@@ -240,16 +233,32 @@ static void find_groups(struct search *s)
 		scan_kind(s, OBJECT_GROUP);
 }
 
-// Finds the networks or pools by name, or by the addresses that they have. A typed prefix keeps its length.
-static void find_ranges(struct search *s)
+// Returns the text for a search among subnets and ranges, in which a prefix keeps its length.
+static const char *range_text(const struct search *s)
 {
-	struct query q = query_all(s->row->kind, 0);
 	struct addr_range range;
-	query_filter_set_text(q.filter.text, sizeof q.filter.text, s->typed);
-	if (addr_range_parse(q.filter.text, &range, &(struct error){}) == 0)
-		add_query_matches(s, q);
-	else
-		scan_kind(s, q.kind);
+	return addr_range_parse(s->typed, &range, &(struct error){}) == 0 ? s->typed : s->words.text;
+}
+
+static void find_networks(struct search *s)
+{
+	struct query q = query_all(OBJECT_NETWORK, 0);
+	query_filter_set_text(q.filter.text, sizeof q.filter.text, range_text(s));
+	add_query_matches(s, q);
+}
+
+static void find_pools(struct search *s)
+{
+	json_auto_t *args = json_pack("{s:s}", "q", range_text(s));
+	json_auto_t *page = nullptr;
+	if (s->call->err.code != 0 || pools_list(s->call, args, &page) != 0)
+		return;
+	const json_t *items = json_object_get(page, "items");
+	for (size_t i = 0; i < json_array_size(items); i++) {
+		const char *name = json_get_text(json_array_get(items, i), "pool");
+		json_t *first = json_array_get(json_object_get(json_array_get(items, i), "addresses"), 0);
+		add_match(s, (struct match){ "pool", "pools", name, name, json_incref(first), false });
+	}
 }
 
 // Finds the access tokens by a part of their name, or by their whole ID.
@@ -296,13 +305,12 @@ static void find_tenants(struct search *s)
 	ask_for_tenants(s, "");
 }
 
-// The kinds of objects that are searched, in the order of their matches. A test holds this against the table of all kinds.
+// The kinds of objects that are searched, in the order of their matches. A test compares them with the table of
+// all kinds.
 static const struct searched_kind kinds[] = {
-	{ OBJECT_VIP, find_vips, add_vip },       { OBJECT_DIP, find_dips, add_dip },
-	{ OBJECT_HOST, find_hosts, add_node },    { OBJECT_MUX, find_muxes, add_node },
-	{ OBJECT_GROUP, find_groups, add_group }, { OBJECT_NETWORK, find_ranges, add_network },
-	{ OBJECT_POOL, find_ranges, add_pool },   { OBJECT_QUOTA, find_tenants },
-	{ OBJECT_ACCESS, find_tokens },
+	{ find_vips, add_vip },   { find_dips, add_dip },     { find_hosts, add_node },
+	{ find_muxes, add_node }, { find_groups, add_group }, { find_networks, add_network },
+	{ find_pools },           { find_tenants },           { find_tokens },
 };
 
 // Parses the search text, and replaces a member of a private network with its DIP. Text that names no member is kept,

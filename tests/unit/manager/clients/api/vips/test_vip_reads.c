@@ -459,11 +459,11 @@ START_TEST(a_search_finds_each_kind_of_the_table_once)
 	CHECK_RUN("ctl settings set networks.prefixes=100.64.0.0/16,fd00:a::/32", 0, "");
 	run("network.put", JSON("{s:s, s:s, s:{s:[s, s]}}", "tenant", "shop", "network", "prod", "document", "subnets",
 	                        "172.20.3.0/24", "fd12::/64"));
-	run("member.put", JSON("{s:s, s:s, s:s, s:s, s:s}", "tenant", "shop", "network", "prod", "vm", "twin", "host",
-	                       "host00001", "interface", "tap-twin"));
+	CHECK_RUN("ctl vm start twin host00001 --interface tap-twin --dip 10.99.0.1", 0, "");
+	CHECK_RUN("ctl vm start twin host00001 --interface tap-twin --dip 2001:db8:99::1 --via 10.99.0.2", 0, "");
 	ck_assert_uint_eq(json_array_size(items_of("address.list", JSON("{s:s}", "q", "twin"))), 2);
 	CHECK_RUN("ctl pool create public 203.0.113.0/24", 0, "");
-	run("access.create", JSON("{s:s, s:s}", "name", "deploy", "role", "viewer"));
+	CHECK_RUN("ctl access create deploy --role viewer", 0, "");
 	for (enum object_kind kind = 0; kind < OBJECT_KINDS_END; kind++) {
 		const char *name = object_type_of(kind)->name;
 		if (name == nullptr || object_is_mark(kind))
