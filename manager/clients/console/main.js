@@ -39,6 +39,7 @@ function reopen() {
   if (view) new Poll("/v1/session", () => ({}), { everyMs: SESSION_POLL_MS, onData: setCaller });
   else document.title = "Sign in · Ananta";
   redraw();
+  queueMicrotask(() => document.querySelector(".bar [aria-current]")?.scrollIntoView({ block: "nearest" })); // On a phone, the sections scroll.
 }
 
 function onRoute() {

@@ -61,10 +61,27 @@ export const localTimes = (text) =>
 /** Capitalizes the first word, unless it looks like a name or a field: "mux1", "port:". @param {string} text */
 export const capital = (text) => text.replace(/^[a-z](?=[a-z]*(,? |$))/, (letter) => letter.toUpperCase());
 
+const OPENERS = new RegExp(`^(${[
+  "the|an?|it|its|they|their|there|this|that|these|no|none|nothing|nobody|somebody|all|each|every|only|one|another|both|you|your",
+  "is|are|has|must|needs|cannot|does|if|when|with|without|for|of|in|at|as|so|too|how|whether|new connections|muxes|clients|unknown",
+  "add|check|give|remove|repair|run|see|start|take|use|expected",
+  '(endpoint|backend|host|mux|manager|pool|network|group|tenant)(?= ["\\d])',
+].join("|")}) `);
+
+/** Capitalizes a sentence of the managers. It may begin with a name, so only the usual first words change. @param {string} text */
+export const sentence = (text) => (OPENERS.test(text) ? capital(text) : text);
+
 const ACRONYMS = /\b(vip|dip|vm|snat|bgp|bfd|mtu|tcp|udp|icmp|sctp|gre|esp|ah|arp|dns|mld|bird)(?=s?\b)/g;
 
 /** Turns an identifier into a label: "dip-unhealthy" becomes "DIP unhealthy". @param {string} name */
 export const label = (name) => capital(name.replace(/[-_]/g, " ").replace(ACRONYMS, (word) => word.toUpperCase()));
+
+/** Appends a number to a name that one of the others has. @param {string} name @param {{name?: string | null}[]} others */
+export function unusedName(name, others) {
+  let unused = name;
+  for (let n = 2; others.some((other) => other.name === unused); n++) unused = `${name}-${n}`;
+  return unused;
+}
 
 /** @param {string} address @param {number | string | null | undefined} port */
 export function withPort(address, port) {

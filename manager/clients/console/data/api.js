@@ -19,8 +19,9 @@ import { queryString } from "../base/route.js";
 
 const READ_TIMEOUT_MS = 15000;
 const WRITE_TIMEOUT_MS = 60000;
+const SLOW_MS = 2000;
 
-/** Emits "changed" after each write, and "unauthorized" when the session has ended. */
+/** Emits "changed" after each write, "answered" with the result of each write or dry run, and "unauthorized" when the session has ended. */
 export const gateway = new EventTarget();
 
 /**
@@ -28,6 +29,15 @@ export const gateway = new EventTarget();
  * @type {{copy?: {manager: string, version: string}, token?: string}} The token stands in for a session, in this tab
  */
 export const outage = {};
+
+let isGatewayUp = false;
+
+/** The gateway answers this without the managers, which shows whose fault a slow answer is. */
+async function checkGateway() {
+  isGatewayUp = await fetch("./healthz", { signal: AbortSignal.timeout(SLOW_MS) }).then(({ ok }) => ok, () => false);
+}
+
+export const delayText = () => (isGatewayUp ? "The gateway is waiting for the leader of the managers." : "The gateway or the leader is slow to answer.");
 
 /** @param {Response} response */
 function noteCopy(response) {
@@ -86,6 +96,8 @@ const parseAnswer = (text) => JSON.parse(text, text.includes('"reference"') ? hi
 export async function request(method, path, args, { body, headers } = {}) {
   const isChange = method !== "get" && !Object(args).dry_run && path !== "/v1/session";
   if (outage.token && method !== "get" && path !== "/v1/session") throw new Problem(503, "Nothing can be changed without a leader.");
+  const check = setTimeout(checkGateway, SLOW_MS);
+  let isLate = false;
   const response = await fetch(urlOf(path, args), {
     method: method.toUpperCase(), // The browser does not do this for PATCH.
     body,
@@ -97,7 +109,8 @@ export async function request(method, path, args, { body, headers } = {}) {
       ...headers,
     },
     signal: AbortSignal.timeout(method === "get" ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS),
-  }).catch(() => undefined);
+  }).catch((error) => void (isLate = error.name === "TimeoutError"));
+  clearTimeout(check);
   const data = await response?.text().then(parseAnswer).catch(() => undefined);
   if (isChange) gateway.dispatchEvent(new Event("changed"));
   if (response?.type === "opaqueredirect") {
@@ -105,10 +118,11 @@ export async function request(method, path, args, { body, headers } = {}) {
     throw new Problem(401, "A proxy wants you to sign in again. Reload this page.");
   }
   if (!response || (response.ok && !data)) {
-    throw new Problem(0, `The gateway does not answer.${isChange ? " The change may or may not have been made." : ""}`);
+    throw new Problem(0, `${isLate ? delayText() : "The gateway does not answer."}${isChange ? " The change may or may not have been made." : ""}`);
   }
   if (response.status === 401 && !(method === "post" && path === "/v1/session")) gateway.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw new Problem(response.status, data?.detail ?? `The gateway answered with status ${response.status}.`, data?.field);
   if (method === "get") noteCopy(response);
+  else gateway.dispatchEvent(new CustomEvent("answered", { detail: data }));
   return { data, etag: response.headers.get("ETag") ?? "", ageMs: 1000 * Number(response.headers.get("Age")) };
 }

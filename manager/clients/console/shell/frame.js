@@ -1,11 +1,11 @@
 // The bar above every view, with the warnings about an outage and about stale data. The tab's title repeats them.
 
 import { h, redraw } from "../base/dom.js";
-import { capital, clock, duration } from "../base/format.js";
+import { capital, clock, duration, sentence } from "../base/format.js";
 import { route } from "../base/route.js";
 import { recall, remember } from "../base/storage.js";
 import { alarm, isSiteWell } from "../data/alarm.js";
-import { outage } from "../data/api.js";
+import { delayText, outage } from "../data/api.js";
 import { delayMs, isUnanswered, stalePoll } from "../data/poll.js";
 import { session } from "../data/session.js";
 import { icon } from "../widgets/icons.js";
@@ -77,7 +77,7 @@ export function frame({ key, title }, content) {
         maySignOut() && iconButton("leave", "Sign out", signOut)),
       h("div", { "aria-live": "assertive" }, !stale && copyNotice(), stale && notice("warn",
         h("strong", {}, `This page is stale. Its last update was at ${clock(stale.answeredAt)}. `),
-        capital(stale.problem?.message ?? "The gateway is slow to answer.")))),
+        sentence(stale.problem?.message ?? delayText())))),
     h("main.stack", { key, id: "main", tabindex: -1, class: stale && "stale" }, content),
     overlays(),
   ];

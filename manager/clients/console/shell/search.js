@@ -13,7 +13,9 @@ import { isListed, SECTIONS } from "./sections.js";
 /** @typedef {{symbol: import("../widgets/icons.js").Icon, title: string, detail?: string, kind: string, target: string}} Match */
 
 const TYPING_MS = 120;
-const ICONS = /** @type {const} */ ({ vip: "vip", dip: "vm", vm: "vm", host: "host", mux: "mux", tenant: "client", group: "shield" });
+const ICONS = /** @type {const} */ ({
+  vip: "vip", dip: "vm", vm: "vm", host: "host", mux: "mux", tenant: "client", group: "shield", network: "router", pool: "pool", token: "key",
+});
 
 /** @param {string} text @returns {Match[]} */
 const pages = (text) =>

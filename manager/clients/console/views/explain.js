@@ -1,21 +1,38 @@
 // Draws a packet's path, and marks where it ends.
 
 import { h } from "../base/dom.js";
-import { capital, clock, label, withPort } from "../base/format.js";
+import { clock, label, sentence, withPort } from "../base/format.js";
 import { href, route } from "../base/route.js";
 import { Poll, refreshPolls } from "../data/poll.js";
 import { icon } from "../widgets/icons.js";
 import { card, empty, facts, field, heading, loaded, prose, state, submitted, verdict } from "../widgets/parts.js";
 import { hrefOf, link } from "./links.js";
 
-/** @typedef {import("../data/api.js").Shapes["Explanation"]} Trace */
+/** @import {Shapes} from "../data/api.js" */
+/** @typedef {Shapes["Explanation"]} Trace */
 /** @typedef {Trace["steps"][number]} Step */
 
 const TONES = /** @type {const} */ ({ passed: "ok", delivered: "ok", answered: "info", held: "warn", dropped: "fail", unknown: "warn" });
 const PROTOCOLS = { "": "Automatic", tcp: "TCP", udp: "UDP", icmp: "ICMP" };
 
-/** An address for documentation (RFC 5737, RFC 3849), of the destination's family. */
-const someClient = (destination = "") => (/:.*:/.test(destination) ? "2001:db8::1" : "192.0.2.1");
+/** Returns the address or name in a URL, or in HOST:PORT. @param {string} text */
+function hostOf(text) {
+  const place = /^\w+:\/\/(?:[^/]*@)?([^/?#]*)/.exec(text)?.[1] ?? text;
+  return /^\[(.*)\]/.exec(place)?.[1] ?? place.replace(/^([^:]*):[^:]*$/, "$1");
+}
+
+/**
+ * Returns a client that the VIP is meant for: a member of a private VIP's network, an address that its lists allow, or else one for
+ * documentation (RFC 5737, RFC 3849).
+ * @param {Partial<Shapes["VipDocument"]>} vip @param {Shapes["Address"][]} members
+ */
+function someClient(vip, members) {
+  /** @param {string} address */
+  const fits = (address) => address.includes(":") === (vip.private ?? vip.vip ?? "").includes(":");
+  if (vip.private) return members.find(({ dip, network, state }) => fits(dip) && network === vip.in && state === "attached")?.dip;
+  const allowed = [vip.vm, ...vip.endpoints ?? []].flatMap((part) => part?.allow ?? []).filter((prefix) => !prefix.endsWith("/0"));
+  return [...allowed, "192.0.2.1", "2001:db8::1"].find(fits)?.replace(/\/.*/, "");
+}
 
 /** @param {Step} step */
 const toneOf = (step) => (step.warning && step.outcome !== "dropped" ? "warn" : TONES[step.outcome]);
@@ -32,7 +49,7 @@ function stop(step, distance) {
     h("div", {},
       h("strong", {}, titleOf(step), step.name && [" ", step.place === "vm" ? step.name : link(step.place, step.name)]),
       state(tone, outcome),
-      distance <= 0 && h("span.muted", {}, prose(capital(step.text)))));
+      distance <= 0 && h("span.muted", {}, prose(sentence(step.text)))));
 }
 
 /** @param {Trace} trace @param {number} end */
@@ -61,7 +78,7 @@ function result(trace, time) {
   }[last.outcome];
   const ends = [withPort(trace.source ?? "", trace.source_port), withPort(trace.destination ?? "", trace.destination_port)];
   return [
-    verdict(warning ? "warn" : toneOf(last), title + (warning ? ", but the connection may fail" : ""), prose(warning || trace.error || capital(last.text)),
+    verdict(warning ? "warn" : toneOf(last), title + (warning ? ", but the connection may fail" : ""), prose(warning || trace.error || sentence(last.text)),
       path(trace, steps.indexOf(last)),
       h("footer.row", {},
         h("span.muted", {}, `${trace.protocol.toUpperCase()} from ${ends.join(" to ")}, traced at ${clock(time)}`),
@@ -72,14 +89,17 @@ function result(trace, time) {
 }
 
 export function explainView() {
-  // The default client needs the family of a VIP that is given by its name.
-  const name = () => (route().query.source ? undefined : /^([^:]*[a-z][^:]*)(:\d+)?$/i.exec(route().query.destination ?? "")?.[1]);
-  const named = new Poll("/v1/vips/{vip}/address", () => (name() ? { vip: String(name()) } : null), { once: true });
+  const host = () => (route().query.source ? "" : hostOf(route().query.destination ?? ""));
+  const vip = new Poll("/v1/vips/{vip}", () => (host() ? { vip: host() } : null), { once: true });
+  const members = new Poll("/v1/addresses", () => (vip.data?.private ? { q: `%${vip.data.in}@${vip.data.tenant}` } : null), { once: true });
+  const client = () => route().query.source || someClient(vip.data ?? { vip: host() }, members.data?.items ?? []);
   const trace = new Poll("/v1/explain", () => {
-    const { source, destination, protocol } = route().query;
-    if (!destination || (name() && !named.data && !named.problem)) return null;
-    return { source: source || someClient(named.data?.vip ?? destination), destination, protocol };
+    const [source, { destination, protocol }] = [client(), route().query];
+    return source && destination && (!host() || vip.data || vip.problem) ? { source, destination, protocol } : null;
   }, { once: true });
+  const content = () => (members.data && !client()
+    ? h("div.card", {}, empty("vm", "No member of its network is running", "Only members reach a private VIP. Start one, or enter a source."))
+    : loaded({ data: trace.data, problem: trace.problem ?? members.problem }, (data) => result(data, trace.answeredAt)));
 
   const onsubmit = submitted((values) => {
     location.hash = href(["explain"], values);
@@ -93,11 +113,11 @@ export function explainView() {
       heading("Explain", { text: "Ask a mux and the hosts what they would do with a packet. No packet is sent." }),
       h("form.card.padded.row.form", { onsubmit },
         field("Source", h("input", { name: "source", value: source, placeholder: "A client or a DIP (optional)" })),
-        field("Destination", h("input", { name: "destination", value: destination, required: true, placeholder: "address:port, or a VIP's name" })),
+        field("Destination", h("input", { name: "destination", value: destination, required: true, placeholder: "address:port, a URL or a VIP's name" })),
         field("Protocol", h("select", { name: "protocol", value: protocol }, choices.map(([value, text]) => h("option", { value }, text)))),
         h("button.primary", {}, "Explain")),
       destination
-        ? loaded(trace, (data) => result(data, trace.answeredAt))
+        ? content()
         : h("div.card", {}, empty("explain", "Follow a packet",
           "Enter a VIP to see the path of a client's packet. For outbound traffic, make a DIP the source.")),
     ];

@@ -100,7 +100,7 @@ class MemberForm extends Fields {
       h("legend", {}, "Members ", h("small", {}, `${count(members.length)} picked`)),
       this.choices.describe([...stored, ...members], { tenant: this.tenant }, (dip, name) =>
         h("label.choice", {}, h("input", { type: "checkbox", checked: members.includes(dip), onchange: () => toggle(dip) }), name)),
-      h("small", {}, "Security groups apply to addresses, so pick both addresses of a VM that has IPv4 and IPv6."));
+      h("small", {}, "A choice applies to all addresses of the VM's interface."));
   }
 }
 
@@ -129,7 +129,7 @@ function memberEditor(tenant, name) {
   const page = href(["groups", tenant, name]);
   const content = editor({
     noun: "members",
-    name: `${tenant}/${name}`,
+    name: () => `${tenant}/${name}`,
     source: () => ({ data: group.data?.status?.members.map(({ dip }) => dip).sort(), problem: group.problem }),
     form: new MemberForm(tenant),
     send: (draft, dry_run) => sendMembers(tenant, name, draft, dry_run),

@@ -14,6 +14,7 @@ export function hrefOf(kind, name) {
   if (kind === "network" && seesVips()) return href(["networks", ...name.split("/")]);
   if (kind === "group" && seesVips()) return href(["groups", ...name.split("/")]);
   if (kind === "pool" && seesVips()) return href(["pools", name]);
+  if (kind === "token" && seesVips()) return href(["tokens"], { cursor: name });
   if (kind === "server" && seesNodes()) return href(["servers", name]);
   if (kind === "host" && seesNodes()) return href(["hosts", name]);
   if (kind === "mux" && seesNodes()) return href(["muxes", name]);

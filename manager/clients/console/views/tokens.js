@@ -11,7 +11,7 @@ import { confirmChange, toast } from "../widgets/overlay.js";
 import { card, facts, heading, loaded, notice } from "../widgets/parts.js";
 import { PAGE_ROWS, pager, table } from "../widgets/table.js";
 import { editor } from "./editing/editor.js";
-import { adviceView, planSection } from "./editing/plan.js";
+import { planSection } from "./editing/plan.js";
 import { SchemaForm } from "./editing/schema-form.js";
 
 /** @typedef {import("../data/api.js").Shapes["AccessToken"]} Token */
@@ -47,8 +47,7 @@ function secretCard(issued) {
   return card("Secret", null,
     h("div.padded.stack", {},
       notice("info", h("strong", {}, "Copy the secret now. "), "It is shown only once."),
-      h("code.command.secret", {}, secret),
-      adviceView([issued])),
+      h("code.command.secret", {}, secret)),
     tokenFacts(issued),
     h("footer.row", {},
       navigator.clipboard && h("button.primary", { onclick: copy }, "Copy"),
@@ -57,15 +56,15 @@ function secretCard(issued) {
 
 /** @param {"create" | "change"} action @param {string} text @returns {(issued: Issued) => import("../base/dom.js").Child} */
 const tokenPlan = (action, text) => (issued) =>
-  h("div.plan.stack", {}, planSection("Token", [[action, text]]), tokenFacts(issued), adviceView([issued]));
+  h("div.plan.stack", {}, planSection("Token", [[action, text]]), tokenFacts(issued));
 
 export function newTokenView() {
   // Only an operator can give a token other rights than its own.
   const rights = { isHidden: !isOperator() };
   const content = editor({
     noun: "token",
-    name: "",
-    source: () => ({ data: {} }),
+    name: () => "",
+    source: () => ({ data: { name: "script" } }),
     form: new SchemaForm("post", "/v1/tokens", {
       role: rights,
       tenant: rights,
@@ -85,7 +84,7 @@ export function rotationView(id) {
   const token = new Poll("/v1/tokens/{id}", () => ({ id }), { once: true });
   const content = editor({
     noun: "rotation",
-    name: id,
+    name: () => id,
     source: () => ({ data: token.data && {}, problem: token.problem }),
     form: new SchemaForm("post", "/v1/tokens/{id}/rotate", { ttl: { title: "Lifetime", placeholder: "Unchanged" } }),
     send: async ({ text: body }, dry_run) => (await request("post", "/v1/tokens/{id}/rotate", { id, dry_run }, { body })).data,

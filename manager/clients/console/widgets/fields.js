@@ -1,7 +1,7 @@
 // The fields of a form. Each has the path that the gateway gives its value, so a problem appears at its field.
 
 import { drawAndFind, h } from "../base/dom.js";
-import { capital } from "../base/format.js";
+import { sentence } from "../base/format.js";
 import { icon } from "./icons.js";
 import { prose } from "./parts.js";
 
@@ -37,7 +37,7 @@ export class Fields {
     if (!problem?.field || !paths.includes(problem.field)) return null;
     this.showsProblem = true;
     return h("p.error.fail", { id: "problem", role: "alert" }, icon("fail"),
-      h("span", {}, prose(capital(problem.message.replace(`${problem.field}: `, "")))));
+      h("span", {}, prose(sentence(problem.message.replace(`${problem.field}: `, "")))));
   }
 
   /** @param {string} title @param {string} path @param {Child} control @param {Child} hint */

@@ -1,8 +1,10 @@
 // What floats above the view: one modal dialog, and a message that confirms a change.
 
 import { drawAndFind, h, redraw } from "../base/dom.js";
+import { asProblem } from "../data/api.js";
 import { Task } from "../data/task.js";
 import { notice, problemNotice } from "./parts.js";
+import { warningNotice } from "./warnings.js";
 
 /** @import {Child} from "../base/dom.js" */
 
@@ -29,14 +31,16 @@ export function closeDialog() {
   drawAndFind("dialog");
 }
 
-/** @param {string} text @param {import("./parts.js").Tone} tone */
-export function toast(text, tone = "ok") {
-  message = notice(tone, text);
+function dismiss() {
+  message = undefined;
+  redraw();
+}
+
+/** A message with warnings stays until it is dismissed. @param {string} text @param {import("./parts.js").Tone} tone @param {Child} [warnings] */
+export function toast(text, tone = "ok", warnings) {
+  message = [notice(tone, text), warnings, warnings && h("button", { onclick: dismiss }, "Dismiss")];
   clearTimeout(timer);
-  timer = setTimeout(() => {
-    message = undefined;
-    redraw();
-  }, TOAST_MS);
+  if (!warnings) timer = setTimeout(dismiss, TOAST_MS);
   redraw();
 }
 
@@ -50,12 +54,29 @@ export function confirmChange({ title, verb, isDangerous, preview, apply, onClos
   const task = new Task();
   /** @type {Child | (() => Child)} */
   let effect;
+  /** @type {object[]} */
+  let planned = [];
   const isOpen = () => dialog?.content === content;
+
+  async function review() {
+    task.answers.length = 0;
+    effect = await preview();
+    planned = task.answers;
+  }
+
+  /** After a lost answer, another dry run shows whether anything is left to do. @param {unknown} error */
+  async function recover(error) {
+    if (asProblem(error).status !== 0) throw error;
+    const problem = await review().catch(asProblem);
+    const isDone = problem ? problem.status === 404 : planned.every((answer) => Object(answer).result === "unchanged");
+    if (!isDone) throw error;
+    return "Your change was applied.";
+  }
 
   async function confirm() {
     if (!effect) return;
     await task.run(async () => {
-      toast(await apply());
+      toast(await apply().catch(recover), "ok", warningNotice(task.answers, planned));
       if (isOpen()) closeDialog();
     });
     if (task.problem && !isOpen()) toast(task.problem.message, "fail");
@@ -65,7 +86,7 @@ export function confirmChange({ title, verb, isDangerous, preview, apply, onClos
   function content() {
     return [
       h("h2", {}, title),
-      h("div.stack", {}, typeof effect === "function" ? effect() : effect, problemNotice(task.problem)),
+      h("div.stack", {}, typeof effect === "function" ? effect() : effect, warningNotice(planned), problemNotice(task.problem)),
       h("div.row", {},
         h("span.muted", { role: "status" }, task.isBusy && (effect ? "Applying…" : "Checking…")),
         h("button.push", { onclick: closeDialog, autofocus: true }, task.isBusy && effect ? "Close" : "Cancel"),
@@ -74,7 +95,7 @@ export function confirmChange({ title, verb, isDangerous, preview, apply, onClos
   }
 
   openDialog(title, content, onClose);
-  task.run(async () => (effect = await preview()));
+  task.run(review);
 }
 
 export const overlays = () => [

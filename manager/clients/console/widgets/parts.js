@@ -1,7 +1,7 @@
 // The small parts that views are made of.
 
 import { h } from "../base/dom.js";
-import { capital, dateTime, duration, localTimes } from "../base/format.js";
+import { dateTime, duration, localTimes, sentence } from "../base/format.js";
 import { icon } from "./icons.js";
 
 /** @import {Child} from "../base/dom.js" */
@@ -16,7 +16,7 @@ export const state = (tone, text) => h("span.state", { class: tone }, icon(tone)
 export const notice = (tone, ...content) => h("div.notice", { class: tone, role: tone === "fail" && "alert" }, icon(tone), h("div", {}, content));
 
 /** @param {Problem | undefined} problem */
-export const problemNotice = (problem) => problem && notice("fail", capital(problem.message));
+export const problemNotice = (problem) => problem && notice("fail", sentence(problem.message));
 
 /** @param {string} title @param {Child} aside @param {Child[]} content */
 export const card = (title, aside, ...content) =>
@@ -54,7 +54,7 @@ export function loaded({ data, problem }, show) {
   if (!problem) return loading();
   const title = problem.isTransient ? "No answer yet, still trying" : ({ 403: "Not allowed", 404: "Not found" }[problem.status] ?? "Invalid request");
   const text = problem.status === 404 ? problem.message.replace(/^\w+: /, "") : problem.message;
-  return h("div", { role: "alert" }, empty(problem.status === 404 ? "search" : "warn", title, capital(text)));
+  return h("div", { role: "alert" }, empty(problem.status === 404 ? "search" : "warn", title, sentence(text)));
 }
 
 /** Large figures, each with a name and a remark. @param {Entry[]} entries */

@@ -39,7 +39,7 @@ function backendTable(rows) {
     ["Open", (row) => count(row.open), "number minor", "open"],
     ["New", (row) => perSecond(row.rates?.begun), "number minor", "begun"],
     ["Failed", failuresOf, "number minor", "failed"],
-    ["Traffic", (row) => bitRate(row.rates?.bits), "number", "bits"],
+    ["Traffic", (row) => bitRate(row.rates?.bits), "number minor", "bits"],
     may("drain") && ["Action", actionOf, "number"],
   ], "health");
 }
@@ -83,7 +83,7 @@ export function backendCard(tenant) {
     h("header.row.filters", {},
       textFilter("q", "Name or address"),
       choiceFilter("show", "State",
-        { "": "All states", trouble: "Not healthy", drained: "Drained", unused: "In no VIP" })),
+        { "": "All states", trouble: "Not healthy", drained: "Draining or drained", unused: "In no VIP" })),
     list.data?.next && h("div.padded", {},
       notice("warn", `Only the first ${count(rows.length)} addresses are sorted. Use the filter to find others.`)),
     loaded(list, page));

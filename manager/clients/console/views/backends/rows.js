@@ -20,10 +20,11 @@ export function conditionOf({ state, health, standby, drains, vips }) {
   if (health === "unknown") return { tone: "warn", name: health };
   if (health && health !== "healthy" && !standby) return { tone: "fail", name: health };
   if (state === "pending" || state === "host-unreachable") return { tone: "warn", name: state };
-  if (state !== "attached" && state !== "draining") return { tone: "fail", name: state };
+  if (!["attached", "draining", "drained"].includes(state)) return { tone: "fail", name: state };
   if (drains.length) {
     const isEverywhere = drains.some(({ vip }) => vip === null) ||
       vips.every((vip) => drains.some((drain) => drain.vip === vip));
+    if (isEverywhere && state === "draining") return { tone: "info", name: state };
     return { tone: "idle", name: isEverywhere ? "drained" : "partly drained" };
   }
   if (standby) return { tone: "idle", name: "standby" };

@@ -38,14 +38,14 @@ const hasTenant = ({ path }) => path.includes("{tenant}");
 /** @param {Kind} kind @param {string[]} parts the tenant, the name and the tab */
 const pageOf = (kind, ...parts) => href([kind.section, ...parts.filter(Boolean)]);
 
-/** @param {Kind} kind @param {import("../../data/drafts.js").Draft} draft @param {boolean} dry_run @param {boolean} isNew */
-async function put(kind, { text: body, etag }, dry_run, isNew) {
+/** @param {Kind} kind @param {import("../../data/drafts.js").Draft} draft @param {boolean} dry_run */
+async function put(kind, { text: body, etag }, dry_run) {
   const { tenant = "", [kind.field]: name = "" } = JSON.parse(body);
   if (!name || (!tenant && hasTenant(kind))) throw new Problem(400, "is required", name ? "tenant" : kind.field);
-  const headers = { "If-Match": isNew ? '"0"' : etag };
+  const headers = { "If-Match": etag || '"0"' };
   const answer = await request("put", kind.path, { ...argumentsOf(kind, tenant, name), dry_run }, { body, headers }).catch(asProblem);
   if (!(answer instanceof Problem)) return { ...answer.data, page: pageOf(kind, tenant, name) };
-  if (isNew && answer.status === 412) throw new Problem(409, `A ${kind.noun} with this name exists already.`, kind.field);
+  if (!etag && answer.status === 412) throw new Problem(409, `A ${kind.noun} with this name exists already.`, kind.field);
   if (answer.field !== argumentOf(kind)) throw answer;
   throw new Problem(answer.status, answer.message.replace(`${answer.field}: `, ""), kind.field);
 }
@@ -56,7 +56,7 @@ export function documentEditor(kind, tenant = "", name = "") {
   const stored = name ? new Poll(kind.path, () => ({ ...argumentsOf(kind, tenant, name), brief: hasTenant(kind) }), { once: true }) : undefined;
   const content = editor({
     noun: kind.noun,
-    name: name && `${tenant}/${name}`,
+    name: () => name && `${tenant}/${name}`,
     stored,
     source: () => (stored
       ? { problem: stored.problem, data: stored.data && withFields(stored.data, { usage: undefined }) }
@@ -69,7 +69,7 @@ export function documentEditor(kind, tenant = "", name = "") {
         options: tenants.length && !tenants.includes("*") ? Object.fromEntries(tenants.map((own) => [own, own])) : undefined,
       },
     }),
-    send: (draft, dry_run) => put(kind, draft, dry_run, !name),
+    send: (draft, dry_run) => put(kind, draft, dry_run),
     plan: planView,
     next: ({ page }) => page,
   });

@@ -2,8 +2,9 @@
 
 import { h } from "../../base/dom.js";
 import { formatJson } from "../../base/json.js";
-import { hrefWith, route, setQuery } from "../../base/route.js";
+import { href, hrefWith, route, setQuery } from "../../base/route.js";
 import { request } from "../../data/api.js";
+import { withNames } from "../../data/names.js";
 import { Poll } from "../../data/poll.js";
 import { diffView } from "../../widgets/diff.js";
 import { confirmChange } from "../../widgets/overlay.js";
@@ -33,8 +34,11 @@ function confirmRollback({ path, args }, to, newest) {
       return planPreview(await send(true), "This makes a new version, so you can undo it.");
     },
     async apply() {
-      const { result } = await send(false);
-      setQuery({ version: null, compare: null });
+      const answer = await send(false);
+      const { result } = answer;
+      // A VIP may have got its former name back, so its page continues under its address.
+      if ("vip" in answer && answer.vip && args.vip !== answer.vip) location.replace(href(["vips", answer.vip, "history"]));
+      else setQuery({ version: null, compare: null });
       return result === "unchanged" ? `It already equals version ${to}.` : `Rolled back to version ${to}.`;
     },
   });
@@ -63,7 +67,8 @@ export const versionList = (versions, hrefOf, chosen) =>
         (item.deleted || item.present) && h("span.chip", {}, item.deleted ? "Deleted" : "Current"),
         h("small.push", {}, ago(item.time))),
       item.changes && h("p.breakable", {}, changesText(item.changes)),
-      h("small", {}, item.author_name ?? item.author)))));
+      h("small", {}, item.author_name ?? item.author),
+      [...item.drains ?? []].reverse().map(({ action, dip, time }) => h("p.muted", {}, `Then ${withNames(dip)} was ${action}ed, `, ago(time)))))));
 
 /** @param {Subject} subject */
 export function historyView(subject) {

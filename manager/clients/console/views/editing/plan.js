@@ -1,9 +1,9 @@
 // What a dry run says that a change would do.
 
 import { h } from "../../base/dom.js";
-import { capital, count, counted, percent, replaceAddresses } from "../../base/format.js";
+import { capital, count, counted, percent } from "../../base/format.js";
 import { nameOf } from "../../data/names.js";
-import { notice, prose } from "../../widgets/parts.js";
+import { notice } from "../../widgets/parts.js";
 
 /** @import {Child} from "../../base/dom.js" */
 /** @import {Shapes} from "../../data/api.js" */
@@ -44,10 +44,15 @@ function presentText({ field, from, to }) {
   return field.endsWith(`[${text}]`) ? `${field.slice(0, -text.length - 2)} ${text}` : `${field} ${text}`;
 }
 
+/** @param {{protocol?: string | number, ports?: string | number, prefix?: string}[]} list of `vm.open` */
+export const openPortsText = (list) => list.map(({ protocol = "any", ports = "", prefix }) =>
+  (protocol === "any" ? "Everything" : `${protocol} ${ports}`.trim().toUpperCase()) + (prefix ? ` from ${prefix}` : "")).join(", ") || "None";
+
 /** Fields whose names alone say too little. @type {Record<string, ((value: any) => Child) | undefined>} */
 const MEANINGS = {
   "vm": ({ dip }) => ["the VM ", named(dip)],
   "vm.dip": (dip) => ["the VM ", named(dip)],
+  "vm.open": (list) => `open ports: ${openPortsText(list)}`,
   "in": (network) => `its use of the network ${network}`,
   "reserved": () => "the reservation of its address",
   "dns": (list) => `resolvers ${valueText(list)}`,
@@ -69,8 +74,10 @@ function fieldRow(change) {
 /** Summarises what a version has changed. @param {Shapes["FieldChange"][]} changes */
 export function changesText(changes) {
   const verbOf = (/** @type {Shapes["FieldChange"]} */ { from }) => (from === null ? "added" : "removed");
+  // The path of a list's item names it, and the diff has its fields.
+  const briefText = (/** @type {Shapes["FieldChange"]} */ change) => (/\[[^\]]+\]$/.test(change.field) ? change.field : presentText(change));
   const texts = changes.slice(0, CHANGES_SHOWN).map((change) =>
-    (change.from === null || change.to === null ? `${verbOf(change)} ${presentText(change)}` : fieldText(change)));
+    (change.from === null || change.to === null ? `${verbOf(change)} ${briefText(change)}` : fieldText(change)));
   if (changes.length > CHANGES_SHOWN) texts.push(`and ${count(changes.length - CHANGES_SHOWN)} more`);
   return texts.join("; ");
 }
@@ -128,18 +135,7 @@ function groupPlan({ group, action, members, add, remove }) {
     members > 0 && h("p.muted", {}, `This affects ${counted(members, "member")}, and their open connections.`));
 }
 
-/** A warning may be about one of a VM's addresses, so it keeps them beside the names. @param {string} text */
-const besideNames = (text) => replaceAddresses(text, (address) => (nameOf(address) ? `${nameOf(address)} (${address})` : address));
-
-/** @param {Shapes["Advice"][]} sources @param {(text: string) => string} rename */
-export function adviceView(sources, rename = besideNames) {
-  const texts = sources.flatMap(({ warnings = [], blocked_endpoints: blocked = [] }) => [...warnings, ...blocked.map(({ text }) => text)]);
-  // A change repeats the warnings of its plan, each after the name of its object.
-  const distinct = [...new Set(texts)].filter((text) => !texts.some((other) => text.endsWith(`: ${other}`)));
-  return distinct.map((text) => notice("warn", prose(rename(capital(text)))));
-}
-
-/** @param {Shapes["Advice"] & {plan?: Shapes["Plan"], schema?: Shapes["SchemaStep"]}} change */
+/** @param {{plan?: Shapes["Plan"]}} change */
 export function planView(change) {
   const { vips = [], networks = [], groups = [], pools = [] } = change.plan ?? {};
   if (![...vips, ...networks, ...groups, ...pools].length) return notice("info", "Nothing would change.");
@@ -147,18 +143,14 @@ export function planView(change) {
     pools.map(poolPlan),
     networks.map((plan) => fieldsPlan("network", plan.network, plan)),
     groups.map(groupPlan),
-    vips.map(vipPlan),
-    // A network's private addresses may equal the addresses of others, and a pool's warnings have the names already.
-    adviceView([...pools, ...networks, ...groups, ...vips, change], networks.length || pools.length ? String : besideNames),
-    change.schema && notice("warn", prose(`${capital(change.schema.text)}.`)));
+    vips.map(vipPlan));
 }
 
 /** @param {string} group @param {(Shapes["AddressChange"] & {joins: boolean})[]} changes */
 export function membersPlan(group, changes) {
   if (!changes.length) return notice("info", "Nothing would change.");
   return h("div.plan.stack", {},
-    planSection(`Members of ${group}`, changes.map(({ dip, joins }, i) => [joins ? "add" : "remove", named(dip, i)])),
-    adviceView(changes));
+    planSection(`Members of ${group}`, changes.map(({ dip, joins }, i) => [joins ? "add" : "remove", named(dip, i)])));
 }
 
 /** The preview of a dialog. @param {Parameters<typeof planView>[0]} change @param {string} [remark] */

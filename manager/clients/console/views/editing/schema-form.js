@@ -31,7 +31,8 @@ import { numberOf, withFields } from "../vips/document.js";
 
 export class SchemaForm extends Fields {
   // The description does not list its own path.
-  #description = new Poll(/** @type {any} */ ("/v1/openapi.json"), () => ({}), { once: true });
+  #description = new Poll(/** @type {any} */ ("/v1/openapi.json"), () => (this.#isShown ? {} : null), { once: true });
+  #isShown = false;
   #operation;
   #looks;
   /** @type {Record<string, Schema>} */
@@ -130,13 +131,21 @@ export class SchemaForm extends Fields {
       list.length < maxItems && h("div", { key: "add" }, h("button.quiet", { onclick: add }, icon("plus"), `Add ${/^[aeiou]/.test(noun) ? "an" : "a"} ${noun}`)));
   }
 
-  /** @param {import("../../data/drafts.js").Draft} draft @param {(document: object) => void} change */
-  describe({ text }, change) {
+  /** Describes one field of the body, or all of them if `at` is empty. @param {string} at @param {any} value @param {(value: any) => void} change */
+  part(at, value, change) {
     const { method, path } = this.#operation;
+    this.#isShown = true;
+    this.#description.refresh(false);
     return loaded(this.#description, (/** @type {any} */ { paths, components }) => {
-      const { schema } = paths[path][method].requestBody.content["application/json"];
       this.#schemas = components.schemas;
-      return this.#object(this.#resolve(schema), "", JSON.parse(text), change);
+      const body = this.#resolve(paths[path][method].requestBody.content["application/json"].schema);
+      if (!at) return this.#object(body, "", value, change);
+      return this.#field(at.split(".").reduce((parent, name) => parent.properties?.[name] ?? {}, body), at, value, change, false);
     });
+  }
+
+  /** @param {import("../../data/drafts.js").Draft} draft @param {(document: any) => void} change @returns {Child} */
+  describe({ text }, change) {
+    return this.part("", JSON.parse(text), change);
   }
 }

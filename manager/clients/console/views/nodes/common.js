@@ -46,7 +46,7 @@ export function listArguments() {
 export function nodeList(kind, page, columns, action) {
   const plural = kind === "mux" ? "muxes" : "hosts";
   const { query } = route();
-  const states = { "": "All states", troubled: "Troubled", drained: "Drained", ...(query.state && { [query.state]: label(query.state) }) };
+  const states = { "": "All states", troubled: "Troubled", draining: "Draining", drained: "Drained", ...(query.state && { [query.state]: label(query.state) }) };
   /** @param {string} series @returns {(node: T) => string} */
   const rate = (series) => (node) => (node.packets === null ? UNKNOWN : packetRate(latest(`${kind} ${node.name} ${series}`)));
   const none = Object.keys(query).length

@@ -18,15 +18,15 @@ import { dipDrainButton } from "./drains.js";
 /** The part of a health text that follows its state and time. @param {{health_text: string}} dip */
 export const causeOf = ({ health_text: text }) => withNames(/: (.*)/.exec(text)?.[1] ?? "");
 
-/** @param {{health: string | null, health_text: string, standby?: boolean}} dip @param {boolean} isDrained */
-export function dipHealth(dip, isDrained) {
+/** @param {{health: string | null, health_text: string, standby?: boolean}} dip @param {false | "draining" | "drained"} drain */
+export function dipHealth(dip, drain) {
   const { health } = dip;
   if (dip.standby) return [state("idle", "Standby"), h("small", { title: dip.health_text }, causeOf(dip))];
   if (health && health !== "healthy") {
-    return [state("fail", label(health) + (isDrained ? ", drained" : "")),
+    return [state("fail", label(health) + (drain ? `, ${drain}` : "")),
       h("small", { title: dip.health_text }, causeOf(dip))];
   }
-  if (isDrained) return state("idle", "Drained");
+  if (drain) return state(drain === "draining" ? "info" : "idle", label(drain));
   return health ? state("ok", "Healthy") : h("span.muted", {}, "Not probed");
 }
 
@@ -34,7 +34,7 @@ export function dipHealth(dip, isDrained) {
 export function addressHealth(address) {
   const { tone, name } = conditionOf(address);
   return [
-    state(tone, label(name) + (tone !== "idle" && address.drains.length ? ", drained" : "")),
+    state(tone, label(name) + (["fail", "warn"].includes(tone) && address.drains.length ? `, ${address.state === "draining" ? "draining" : "drained"}` : "")),
     tone === "fail" && h("small", { title: address.health_text }, causeOf(address)),
   ];
 }
@@ -82,7 +82,7 @@ function vipCard({ dip, vips, unhealthy, standby, drains }) {
   const all = vips.length > PAGE_ROWS && h("a", { href: href(["vips"], { dip }) }, `All ${count(vips.length)}`);
   return card("VIPs", all, !vips.length ? empty("vip", "No VIP uses this address") : table("VIPs", vips.slice(0, PAGE_ROWS), (vip) => vip, [
     ["VIP", (vip) => namedLink("vip", vip)],
-    ["Drained", (vip) => (drains.some((drain) => (drain.vip ?? vip) === vip) ? "Yes" : "No")],
+    ["New connections", (vip) => (drains.some((drain) => (drain.vip ?? vip) === vip) ? "None, because of a drain" : "Allowed")],
     [standby ? "Answers as a standby" : "Failing probes", (vip) => unhealthy.filter((failure) => failure.vip === vip).map(({ cause }) => cause).join("; ") || "None"],
   ]));
 }
@@ -98,6 +98,17 @@ const refusals = ({ refused }) =>
     ["Packets", (row) => count(row.packets), "number minor"],
   ]));
 
+const FIREWALLS = {
+  closed: "Closed. It admits only its tenant, and the ports that its VIPs publish or open",
+  open: "Open. It admits everybody",
+};
+
+/** @param {Shapes["Address"]} address */
+export function firewallOf({ firewall, groups, tenant }) {
+  if (groups.length) return ["By the rules of ", groups.map((group, i) => [i > 0 && ", ", link("group", `${tenant}/${group}`, group)])];
+  return firewall && FIREWALLS[firewall];
+}
+
 /** @param {Shapes["AddressDetails"]} address */
 const details = (address) =>
   card("Details", null, facts([
@@ -110,8 +121,7 @@ const details = (address) =>
     ["Interface", address.interface],
     ["MAC", address.mac],
     ["Moving to", address.move?.to],
-    ["Security groups", address.groups.length ? address.groups.map((group) => h("div", {}, link("group", `${address.tenant}/${group}`, group))) : UNKNOWN],
-    ["Firewall", address.firewall && label(address.firewall)],
+    ["Firewall", firewallOf(address)],
     ["Egress limit", [address.egress_pps && packetRate(address.egress_pps), address.egress_bps && bitRate(address.egress_bps)].filter(Boolean).join(", ")],
   ]));
 

@@ -32,7 +32,8 @@ export function hostList() {
 /** @param {Shapes["HostDrain"]} drain */
 function progress({ end, left, serving, dips }) {
   if (serving.length) return verdict("warn", "The drain cannot finish yet", `These backends still get new connections: ${serving.join(", ")}.`);
-  if (end) return verdict("ok", "The drain is complete", end === "empty" ? "No connection is left." : "The drain time has passed.");
+  if (end === "empty") return verdict("ok", "The drain is complete", "No connection is left.");
+  if (end) return verdict("warn", "The drain time has passed", left !== null && `${counted(left, "connection")} left.`);
   const until = dips.flatMap((dip) => dip.until ?? []).sort().at(-1);
   const done = dips.filter((dip) => dip.end).length;
   return verdict("info", "Draining",

@@ -22,14 +22,17 @@ const OPTIONS = { everyMs: 5000, keep: true };
 const HELD_SHOWN = 3;
 const TONES = /** @type {const} */ ({ up: "ok", degraded: "warn", down: "fail" });
 const DRAINS = { all: "Drained", host: "Host drained", mux: "Mux drained" };
+/** @param {Server} server */
+const drainText = ({ drained, drain }) => (drained ? DRAINS[drained].replace(/ed$/, drain === "draining" ? "ing" : "ed") : "None");
 const WAITS = { manager: "its manager to hand over", host: "its backends' connections to end", mux: "its mux to withdraw its routes" };
 
 /** A server that is cut off cannot tell whether the others are up. @param {Server} server */
-function serverState({ state: name, drained, cut_off: isCutOff }, isAnyCutOff = false) {
+function serverState(server, isAnyCutOff = false) {
+  const { state: name, drained, drain, cut_off: isCutOff } = server;
   if (isCutOff) return state("fail", "Cut off");
   if (isAnyCutOff) return state("warn", "Unknown");
-  if (name === "up" && drained) return state("idle", DRAINS[drained]);
-  return state(TONES[name], label(name) + (drained ? `, ${DRAINS[drained].toLowerCase()}` : ""));
+  if (name === "up" && drained) return state(drain === "draining" ? "info" : "idle", drainText(server));
+  return state(TONES[name], label(name) + (drained ? `, ${drainText(server).toLowerCase()}` : ""));
 }
 
 /** The agent's page is that of its host. @param {Server} server @param {string} role */
@@ -110,7 +113,7 @@ export function serverView(name) {
         h("div.split", { key: "body" },
           h("div.stack", {}, roleCard(data), data.roles.includes("mux") && heldCard(data), data.roles.includes("agent") && backends()),
           h("div.stack", {},
-            card("Details", null, facts([["Address", data.address], ["Drain", data.drained ? DRAINS[data.drained] : "None"]])),
+            card("Details", null, facts([["Address", data.address], ["Drain", drainText(data)]])),
             events())),
       ]),
     ];

@@ -1,11 +1,12 @@
 // The page that stays open: whether all is well, what to look at first, and where the traffic goes.
 
 import { h } from "../../base/dom.js";
-import { bitRate, capital, count, counted, label, packetRate } from "../../base/format.js";
+import { bitRate, count, counted, label, packetRate, sentence } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
 import { watchSite } from "../../data/alarm.js";
 import { withNames } from "../../data/names.js";
 import { loadPast } from "../../data/past.js";
+import { stalePoll } from "../../data/poll.js";
 import { latest, pointsOf, record, recordRates } from "../../data/series.js";
 import { isTenant, may, seesNodes, seesVips } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
@@ -69,8 +70,8 @@ function summary(overview, isStale) {
       key: `${finding.what} ${finding.object}`,
       tone: finding.severity,
       title: [h("strong", {}, label(finding.what)), subjectOf(finding)],
-      text: [h("p", {}, prose(withNames(capital(finding.text)))),
-        finding.what !== "router-down" && effectsOf(finding.object).map((effect) => h("p.muted", {}, prose(withNames(capital(`${effect.object}: ${effect.text}`))))),
+      text: [h("p", {}, prose(withNames(sentence(finding.text)))),
+        finding.what !== "router-down" && effectsOf(finding.object).map((effect) => h("p.muted", {}, prose(withNames(sentence(`${effect.object}: ${effect.text}`))))),
         seesNodes() && finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
       time: finding.since,
     }))),
@@ -89,14 +90,15 @@ function vipStates({ configured, announced, healthy, down, failing, unreachable,
   return h("a", { href: href(["vips"], { show: "trouble" }) }, state(down || failing ? "fail" : "warn", troubled));
 }
 
-/** @param {Overview} overview */
-function counts({ vips, muxes, hosts, dips, managers }) {
+/** @param {Overview} overview @param {boolean} isStale */
+function counts({ vips, muxes, hosts, dips, managers }, isStale) {
+  const leads = isStale ? "led at the last update" : "leads";
   return tiles([
     vips && ["VIPs", count(vips.configured), vipStates(vips)],
     muxes && ["Muxes", count(muxes.known), byState(muxes.states)],
     hosts && ["Hosts", count(hosts.known), byState(hosts.states)],
     dips !== null && ["DIPs", count(dips), "attached"],
-    managers && ["Managers", `${managers.answering} of ${managers.members}`, managers.leader ? `manager ${managers.leader} leads` : state("fail", "no leader")],
+    managers && ["Managers", `${managers.answering} of ${managers.members}`, managers.leader ? `manager ${managers.leader} ${leads}` : state("fail", "no leader")],
     muxes && ["Inbound traffic", bitRate(latest("map bits")), packetRate(latest("map packets"))],
   ]);
 }
@@ -135,7 +137,7 @@ export function overview() {
     h("h1.unseen", {}, "Overview"),
     loaded(poll, (data) => [
       summary(data, poll.isStale),
-      counts(data),
+      counts(data, Boolean(stalePoll())),
       // Without a leader or a copy, nothing is known about nodes and traffic.
       data.muxes && h("div.split", {},
         h("div.stack", {},

@@ -2,6 +2,8 @@
 // fields that the form does not know survive. Text that is no valid value goes into the document as it is, and the
 // gateway says what is wrong with it.
 
+import { unusedName } from "../../base/format.js";
+
 /** @typedef {{dip: string, port?: number | string, weight?: number | string, backup?: boolean}} Backend */
 /** @typedef {{type: string, [field: string]: unknown}} Probe */
 /**
@@ -18,7 +20,7 @@
  */
 /**
  * @typedef {{vip?: string, name?: string, pool?: string, tenant?: string, owner?: string, in?: string, private?: string,
- *   endpoints?: Endpoint[], vm?: {dip: string}, reserved?: boolean}} Vip
+ *   endpoints?: Endpoint[], vm?: {dip: string, open?: object[]}, reserved?: boolean, family?: string, snat?: object}} Vip
  */
 
 /** The types of probes, each with the fields that not all types accept. @type {Record<string, string[] | undefined>} */
@@ -82,6 +84,17 @@ export function preferredPool(pools, tenant = "default") {
 export const withPool = (vip, pool) =>
   (pool ? withFields(vip, { pool, vip: undefined }) : { ...withFields(vip, { pool: undefined }), vip: "" });
 
+/**
+ * A VIP without an address and backends must name its family. It gets the first one of which its pool has an address left.
+ * @param {Vip} vip @param {{pool: string, usage: {family: string, free: number}[]}[]} pools
+ */
+export function withFamily(vip, pools) {
+  const hasBackends = vip.vm || vip.snat || vip.endpoints?.some(({ dips }) => dips.length);
+  if (vip.vip !== undefined || vip.family || hasBackends || (vip.private ?? "auto") !== "auto") return vip;
+  const usage = pools.find(({ pool }) => pool === vip.pool)?.usage ?? [];
+  return { ...vip, family: (usage.find(({ free }) => free > 0) ?? usage.at(0))?.family ?? "ipv4" };
+}
+
 /** A private VIP takes its address from its network. @param {Vip} vip @param {string} address "" for a free one */
 export const withPrivateAddress = (vip, address) => withFields(vip, { private: address || "auto", pool: "", vip: "" });
 
@@ -121,10 +134,11 @@ export const withVm = (vip, vm, stored) =>
     reserved: !vm || stored?.reserved,
   });
 
+/** @param {Endpoint["port"]} port */
+const nameOf = (port = "") => ({ 80: "http", 443: "https" })[port] ?? `port${port}`;
+
 /** The new endpoint gets a free port, and the backends and access lists of the last one. @param {Vip} vip @returns {Vip} */
 export function addEndpoint({ endpoints = [], ...rest }) {
-  /** @param {number} port */
-  const nameOf = (port) => ({ 80: "http", 443: "https" })[port] ?? `port${port}`;
   let port = 80;
   while (endpoints.some((other) => other.port === port || other.name === nameOf(port))) {
     port = port === 80 ? 443 : Math.max(8080, port + 1);
@@ -159,6 +173,18 @@ const withoutStrayPorts = (endpoint) =>
 export function withPorts(endpoint, text) {
   if (/^\d+-|^all$/.test(text)) return withoutStrayPorts(withFields(endpoint, { port: "", ports: text }));
   return withFields(endpoint, { port: numberOf(text), ports: "" });
+}
+
+/**
+ * Changes the ports of an endpoint that is not stored yet. Its name and its backends' ports follow, unless the user has chosen others.
+ * @param {Endpoint} endpoint @param {string} text @param {Endpoint[]} others of its VIP
+ */
+export function withFollowingPorts(endpoint, text, others) {
+  const changed = withPorts(endpoint, text);
+  const usual = nameOf(endpoint.ports ?? endpoint.port);
+  const name = [usual, unusedName(usual, others)].includes(endpoint.name) ? unusedName(nameOf(text), others) : endpoint.name;
+  const follows = translatesPort(changed) && endpoint.dips.every(({ port }) => port === endpoint.port);
+  return { ...(follows ? withBackendPort(changed, changed.port) : changed), name };
 }
 
 /**

@@ -95,7 +95,7 @@ function dipTable(status, endpoint) {
   return table(`Backends of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
     ["Backend", (row) => [link("dip", row.dip, row.vm ?? row.dip), h("small", {}, withPort(row.dip, row.port))]],
     ["Host", (row) => link("host", row.host), "minor"],
-    ["Health", (row) => [dipHealth(row, Boolean(row.drained_since)), row.backup && h("small", {}, "Backup")]],
+    ["Health", (row) => [dipHealth(row, Boolean(row.drained_since) && (counts.of(row.dip)?.open ? "draining" : "drained")), row.backup && h("small", {}, "Backup")]],
     ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
     ["Share", (row) => meter(now(row, "share")), "number minor"],
     ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],

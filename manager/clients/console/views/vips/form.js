@@ -4,14 +4,14 @@ import { drawAndFind, h } from "../../base/dom.js";
 import { capital, count } from "../../base/format.js";
 import { Poll } from "../../data/poll.js";
 import { isTenant, session } from "../../data/session.js";
-import { Fields } from "../../widgets/fields.js";
 import { icon } from "../../widgets/icons.js";
 import { empty } from "../../widgets/parts.js";
 import { Choices } from "../backends/choices.js";
+import { SchemaForm } from "../editing/schema-form.js";
 import {
   addEndpoint, endpointIndexOf, hasFixedNetwork, isFloating, numberOf, parseVip, preferredPool, PROBE_FIELDS, sharedPort,
-  toggleBackend, translatesPort, withBackend, withBackendPort, withEndpoint, withFields, withNetwork, withPool,
-  withPorts, withPrivateAddress, withProbeType, withProtocol, withPublicAddress, withVm,
+  toggleBackend, translatesPort, withBackend, withBackendPort, withEndpoint, withFields, withFollowingPorts, withNetwork,
+  withPool, withPorts, withPrivateAddress, withProbeType, withProtocol, withPublicAddress, withVm,
 } from "./document.js";
 
 /** @import {Child, Props} from "../../base/dom.js" */
@@ -23,6 +23,14 @@ import {
 
 const PROTOCOLS = { tcp: "TCP", udp: "UDP", any: "Other protocols" };
 const CLIENTS = { public: "Anybody", private: "Members only" };
+const FAMILIES = { "": "Automatic", ipv4: "IPv4", ipv6: "IPv6" };
+const LOOKS = {
+  "vm.open": { title: "Open ports", item: "open port", fresh: { protocol: "tcp", ports: 22 },
+    hint: "A VM with a closed firewall admits only these connections. A VM in security groups follows their rules instead." },
+  "vm.open.protocol": { placeholder: "Any" },
+  "vm.open.ports": { placeholder: "All" },
+  "vm.open.prefix": { title: "Clients' prefix", placeholder: "Anybody" },
+};
 const BALANCES = { hash: "By hash", load: "By load" };
 const PROBES = {
   none: "None", tcp: "TCP", http: "HTTP", https: "HTTPS", tls: "TLS", grpc: "gRPC", grpcs: "gRPC over TLS", udp: "UDP",
@@ -37,7 +45,15 @@ const PROBE_INPUTS = {
 const portsText = ({ protocol, port, ports }) =>
   (protocol === "any" ? PROTOCOLS.any : `${protocol.toUpperCase()} ${ports ?? port ?? ""}`);
 
-export class Form extends Fields {
+/** Returns any address of the VIP's family, or "" if that is still open. @param {Subject} subject */
+function familyOf({ vip, pools }) {
+  const pool = pools.find((other) => other.pool === vip.pool && other.usage.length === 1);
+  const backend = vip.endpoints?.flatMap(({ dips }) => dips).at(0)?.dip;
+  const chosen = vip.family && { ipv4: "0.0.0.0", ipv6: "::" }[vip.family];
+  return String(vip.vip || (vip.private !== "auto" && vip.private) || chosen || backend || pool?.addresses[0] || "");
+}
+
+export class Form extends SchemaForm {
   choices = new Choices();
   /** The endpoint that is open. */
   index = 0;
@@ -45,6 +61,8 @@ export class Form extends Fields {
   firstPort = "";
   /** @type {(vip: Vip) => void} */
   change = () => {};
+  /** A new endpoint as it was when its port got the focus, so that the keys in between leave no trace. @type {Endpoint | undefined} */
+  #beforeTyping;
   /** The tenant of a new VIP. */
   #tenant = "";
   #networks = new Poll("/v1/networks", () => (this.#tenant ? { tenant: this.#tenant, brief: true, limit: 1000 } : null),
@@ -52,7 +70,7 @@ export class Form extends Fields {
 
   /** @param {Poll<"/v1/pools">} [pools] only a new VIP has them */
   constructor(pools) {
-    super();
+    super("put", "/v1/vips/{vip}", LOOKS);
     this.pools = pools;
   }
 
@@ -97,6 +115,8 @@ export class Form extends Fields {
     const pool = vip.pool ?? (vip.vip === undefined ? "default" : "");
     return [
       this.select("Pool", "pool", pool, { ...options, "": "No pool" }, (name) => this.change(withPool(vip, name))),
+      (vip.family || (vip.vip === undefined && pools.some((other) => other.pool === pool && other.usage.length > 1))) &&
+        this.select("Family", "family", vip.family ?? "", FAMILIES, (family) => this.change(withFields(vip, { family }))),
       vip.vip !== undefined && this.input("Address", "vip", vip.vip, (text) => this.change({ ...vip, vip: text }),
         { placeholder: isTenant() && "The next free one" }),
     ];
@@ -137,12 +157,14 @@ export class Form extends Fields {
       endpoints.map((endpoint, i) => h("button", {
         id: `port${i}`, "aria-pressed": String(i === this.index), onclick: () => this.#open(i, `port${i}`),
       }, portsText(endpoint))),
-      h("button.quiet", { key: "add", id: "add-port", onclick: add }, icon("plus"), "Add a port"));
+      h("button.quiet", { key: "add", id: "add-port", onclick: add }, icon("plus"), vip.vm ? "Balance a port over other VMs" : "Add a port"));
   }
 
-  /** @param {Endpoint} endpoint @param {string} path @param {(endpoint: Endpoint) => void} change */
-  #ports(endpoint, path, change) {
+  /** @param {Subject} subject @param {Endpoint} endpoint @param {string} path @param {(endpoint: Endpoint) => void} change */
+  #ports({ vip, stored }, endpoint, path, change) {
     const { dips, ports } = endpoint;
+    const others = (vip.endpoints ?? []).filter((other) => other !== endpoint);
+    const isNew = !stored?.endpoints?.some(({ name }) => name === endpoint.name);
     /** @type {Change} */
     const setBackendPort = (text) => {
       this.firstPort = text;
@@ -155,7 +177,8 @@ export class Form extends Fields {
         change(withProtocol(endpoint, text))),
       endpoint.protocol !== "any" &&
         this.input("Port or range", `${path}.${ports === undefined ? "port" : "ports"}`, ports ?? endpoint.port,
-          (text) => change(withPorts(endpoint, text))),
+          (text) => change(this.#beforeTyping ? withFollowingPorts(this.#beforeTyping, text, others) : withPorts(endpoint, text)),
+          { onfocus: () => (this.#beforeTyping = isNew ? endpoint : undefined) }),
       translatesPort(endpoint) && this.input("Backend port", isShared ? `${path}.dips[0].port` : "backend-port",
         dips.length ? sharedPort(dips) : this.firstPort, setBackendPort,
         { inputmode: "numeric", placeholder: dips.length ? !isShared && "Various" : endpoint.port }),
@@ -196,7 +219,8 @@ export class Form extends Fields {
   }
 
   /** @param {Subject} subject @param {Endpoint} endpoint @param {string} path @param {Endpoint} [storedEndpoint] */
-  #backends({ vip, stored, pools }, endpoint, path, storedEndpoint) {
+  #backends(subject, endpoint, path, storedEndpoint) {
+    const { vip, stored } = subject;
     const picked = (vip.endpoints ?? []).flatMap(({ dips }) => dips);
     // Until an operator names a tenant, the first backend decides it.
     const isTenantOpen = !stored && !picked.length && !vip.in && vip.tenant === "default" && !isTenant();
@@ -245,11 +269,9 @@ export class Form extends Fields {
     };
 
     const listed = [...(storedEndpoint?.dips ?? []), ...endpoint.dips].map(({ dip }) => dip);
-    const pool = pools.find((other) => other.pool === vip.pool && other.usage.length === 1);
-    const family = String(vip.vip || (vip.private !== "auto" && vip.private) || picked.at(0)?.dip || pool?.addresses[0] || "");
     return h("fieldset.picker", { ...this.marks(`${path}.dips`), "aria-invalid": false, tabindex: -1 },
       h("legend", {}, "Backends ", h("small", {}, `${count(endpoint.dips.length)} picked`)),
-      this.choices.describe(listed, { family, tenant: isTenantOpen ? undefined : vip.tenant, network }, row),
+      this.choices.describe(listed, { family: familyOf(subject), tenant: isTenantOpen ? undefined : vip.tenant, network }, row),
       this.error(`${path}.dips`));
   }
 
@@ -264,7 +286,7 @@ export class Form extends Fields {
       this.#open(0, "add-port");
     };
     return h("div.stack.endpoint", { key: this.index, role: "group", "aria-label": portsText(endpoint) },
-      this.#ports(endpoint, path, change),
+      this.#ports(subject, endpoint, path, change),
       this.#backends(subject, endpoint, path, stored),
       this.#probe(endpoint, path, change, stored),
       this.#balancing(endpoint, path, change),
@@ -272,7 +294,8 @@ export class Form extends Fields {
   }
 
   /** The VM that has the whole address. Its network becomes the VIP's. @param {Subject} subject */
-  #vm({ vip, stored }) {
+  #vm(subject) {
+    const { vip, stored } = subject;
     const network = hasFixedNetwork(vip) ? vip.in ?? "" : undefined;
     const reference = network === undefined && vip.in ? `${vip.vm?.dip}%${vip.in}@${vip.tenant}` : vip.vm?.dip;
     const picked = vip.vm && reference && (network ? reference : this.choices.lookup(reference)?.dip ?? reference);
@@ -288,13 +311,12 @@ export class Form extends Fields {
     const row = (dip, name) =>
       h("label.choice", {}, h("input", { type: "radio", name: "vm", checked: dip === picked, onchange: () => pick(dip) }), name);
 
-    const wanted = { family: vip.vip, tenant: isTenantOpen ? undefined : vip.tenant, network };
+    const wanted = { family: familyOf(subject), tenant: isTenantOpen ? undefined : vip.tenant, network };
     return h("fieldset.picker", { ...this.marks("vm.dip"), "aria-invalid": false, tabindex: -1 },
       h("legend", {}, "VM"),
       this.choices.describe(picked ? [picked] : [], wanted, row),
       row(undefined, "No VM. Keep the address reserved"),
-      this.error("vm.dip") ?? h("small", {},
-        "A tenant's VM admits only what its security groups allow, or else the ports in vm.open of the Document tab."));
+      this.error("vm.dip"));
   }
 
   /** @param {Draft} draft @param {(vip: Vip) => void} change */
@@ -304,13 +326,14 @@ export class Form extends Fields {
       return empty("warn", "The form cannot show this document",
         "Correct it in the Document tab, or discard your changes.");
     }
-    const { endpoints = [] } = vip;
+    const { endpoints = [], vm } = vip;
     const subject = { vip, stored: this.pools ? undefined : parseVip(base) ?? {}, pools: this.pools?.data?.items ?? [] };
     this.change = change;
     this.index = Math.max(0, Math.min(this.index, endpoints.length - 1));
     return [
       this.#identity(subject),
       isFloating(vip) && this.#vm(subject),
+      vm && this.part("vm.open", vm.open, (open) => change({ ...vip, vm: withFields(vm, { open }) })),
       (subject.stored || !isFloating(vip)) && this.#endpointButtons(vip),
       endpoints.length > 0 && this.#endpoint(subject, endpoints[this.index]),
     ];

@@ -1,7 +1,7 @@
 // The share of a VIP's packets that the kernel carries on shared uplinks, and the reasons for the rest.
 
 import { h } from "../../base/dom.js";
-import { capital, count, percent } from "../../base/format.js";
+import { count, percent, sentence } from "../../base/format.js";
 import { card, prose } from "../../widgets/parts.js";
 import { table } from "../../widgets/table.js";
 
@@ -12,7 +12,7 @@ export function kernelCard(share, nodes) {
   return card(`The kernel carried ${percent(share.carried / share.packets)} of the packets at ${where}`, null,
     share.punts.length > 0 && table(`Punts at the ${nodes}`, share.punts, ({ reason }) => reason, [
       ["Why not the rest", ({ reason }) => h("code", {}, reason)],
-      ["Cause", ({ text }) => prose(capital(text)), "minor"],
+      ["Cause", ({ text }) => prose(sentence(text)), "minor"],
       ["Packets", ({ packets }) => count(packets), "number"],
       ["Share", ({ packets }) => percent(packets / share.packets), "number"],
     ]));

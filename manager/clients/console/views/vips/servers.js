@@ -1,7 +1,7 @@
 // The active server and the standbys of a VIP with "serve": "holder".
 
 import { h } from "../../base/dom.js";
-import { capital } from "../../base/format.js";
+import { capital, sentence } from "../../base/format.js";
 import { request } from "../../data/api.js";
 import { isOperator } from "../../data/session.js";
 import { confirmChange } from "../../widgets/overlay.js";
@@ -31,7 +31,7 @@ export function serversCard(status) {
       ["Server", (row) => [link("server", row.name), row.preferred && h("small", {}, "preferred")]],
       ["Role", (row) => state(row.role === "active" ? "ok" : "idle", capital(row.role))],
       ["Takeover", (row) => {
-        if (row.blocker) return capital(row.blocker);
+        if (row.blocker) return sentence(row.blocker);
         if (row.role === "active") return "";
         return isOperator() && !limit ? h("button", { onclick: () => confirmMove(status, row.name) }, "Move here") : "Ready";
       }],

@@ -1,7 +1,7 @@
 // The ports that a VIP leases to its DIPs for outbound connections, and who has held one.
 
 import { h } from "../../base/dom.js";
-import { capital, count, counted, dateTime, perSecond, scaled, UNKNOWN, withPort } from "../../base/format.js";
+import { count, counted, dateTime, perSecond, scaled, sentence, UNKNOWN, withPort } from "../../base/format.js";
 import { route, setQuery } from "../../base/route.js";
 import { Poll } from "../../data/poll.js";
 import { pointsOf, record } from "../../data/series.js";
@@ -14,7 +14,7 @@ import { link } from "../links.js";
 
 /** @param {Shapes["SnatUsage"]} usage */
 const usageView = ({ vip, ports, leased, quarantined, free, dips, n_dips: total, note }) => [
-  note && notice("warn", prose(capital(note))),
+  note && notice("warn", prose(sentence(note))),
   tiles([
     ["Ports", count(ports), `for ${counted(total, "DIP")}`],
     ["Leased", count(leased), fullness(leased, ports)],
