@@ -8,7 +8,7 @@ const CONSOLE = new URL("../../manager/clients/console/", import.meta.url);
 const load = (path) => import(new URL(path, CONSOLE));
 const { diffLines } = await load("base/diff.js");
 const { findField, formatJson, scanJson } = await load("base/json.js");
-const { bitRate, label, percent, replaceAddresses, withPort } = await load("base/format.js");
+const { bitRate, label, percent, replaceAddresses, sentence, withPort } = await load("base/format.js");
 const { merge } = await load("base/merge.js");
 const { overWindow, WINDOW_MS } = await load("base/rates.js");
 const { objectOf, wordingOf } = await load("views/events/wording.js");
@@ -192,6 +192,33 @@ test("a merge names what both have changed, and gives it the first one's value",
   assert.deepEqual(merge(VIP, { ...VIP, endpoints: [WEB, WEB] }, changed).conflicts, ["endpoints"]);
 });
 
+test("a merge keeps two new ports of one name, and follows an endpoint that was renamed", () => {
+  const adding = (port) => ({ ...VIP, endpoints: [...VIP.endpoints, { name: "https", protocol: "tcp", port, dips: [] }] });
+  const { merged, conflicts } = merge(VIP, adding(443), adding(8443));
+  assert.deepEqual([merged.endpoints.slice(2).map(({ name, port }) => `${name} ${port}`), conflicts], [["https 443", "https-2 8443"], []]);
+
+  const weighted = form.withBackend(WEB, 1, { weight: 2 });
+  const [renamed, changed, both] = [{ ...WEB, name: "www" }, weighted, { ...weighted, name: "www" }].map((web) => form.withEndpoint(VIP, 0, web));
+  for (const edits of [[renamed, changed], [changed, renamed]]) assert.deepEqual(merge(VIP, ...edits), { merged: both, conflicts: [] });
+});
+
+test("a new endpoint's name and backends follow its port, unless the user has chosen others", () => {
+  const added = form.addEndpoint({ endpoints: [WEB] }).endpoints[1];
+  const typed = (endpoint, text, others = []) => {
+    const { name, dips } = form.withFollowingPorts(endpoint, text, others);
+    return [name, dips[0].port];
+  };
+  assert.deepEqual(typed(added, "8443"), ["port8443", 8443]);
+  assert.deepEqual(typed(added, "53", [{ name: "port53" }]), ["port53-2", 53]);
+  assert.deepEqual(typed(added, "5000-5999"), ["port5000-5999", undefined]);
+  assert.deepEqual(typed(form.withBackendPort({ ...added, name: "admin" }, 9000), "8443"), ["admin", 9000]);
+});
+
+test("a sentence keeps the name that it begins with", () => {
+  assert.deepEqual(["web exists", "backup is down", "the VIP exists", "must be a port"].map(sentence),
+    ["web exists", "backup is down", "The VIP exists", "Must be a port"]);
+});
+
 test("a merge never makes one rule out of two", () => {
   const [mine, theirs] = [{ direction: "in", ports: 22 }, { direction: "in", prefix: "192.0.2.0/24" }];
   assert.deepEqual(merge({ rules: [] }, { rules: [mine] }, { rules: [theirs] }), { merged: { rules: [mine, theirs] }, conflicts: [] });
@@ -271,8 +298,10 @@ const address = (fields) => ({ dip: "10.0.0.1", vm: "vm", state: "attached", hea
 
 test("a backend is green only if it is attached, probed, healthy and not drained", () => {
   const others = [{ state: "host-unreachable" }, { state: "pending" }, { state: "stopped" }, { state: "missing-interface" }, { health: null },
-    { health: "host-gone" }, { drains: [{ vip: "a" }] }, { state: "draining", drains: [{ vip: null }] }];
-  assert.deepEqual([{}, ...others].map((fields) => conditionOf(address(fields)).tone), ["ok", "warn", "warn", "warn", "fail", "idle", "fail", "idle", "idle"]);
+    { health: "host-gone" }, { drains: [{ vip: "a" }] }, { state: "draining", drains: [{ vip: null }] }, { state: "drained", drains: [{ vip: null }] }];
+  assert.deepEqual([{}, ...others].map((fields) => conditionOf(address(fields)).tone),
+    ["ok", "warn", "warn", "warn", "fail", "idle", "fail", "idle", "info", "idle"]);
+  assert.deepEqual(others.slice(-2).map((fields) => conditionOf(address(fields)).name), ["draining", "drained"]);
 });
 
 test("a dual-stack VM is one row, with the sums of its figures and its worst address in use", () => {

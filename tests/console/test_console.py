@@ -40,13 +40,13 @@ class NewTenant(ApiTest):
 class WholeJob(unittest.TestCase):
     """The VMs of the shared lab cannot join a network, so this has the smallest lab in which they can."""
 
-    def build(self, letter, *arguments):
+    def build(self, letter, *arguments, script="whole-job.js"):
         lab = Labs.make(letter, has_gateway=True, managers=1, muxes=1, hosts=1, vms=2).up("--networks")
         self.addCleanup(lab.down)
         lab.anantactl("grant", "set", "tenant/shop", "--tenants", "shop", "--verbs", "read,apply,delete,drain,groups,networks")
         lab.anantactl("pool", "create", "public", "203.0.113.64/28", "--tenants", "shop")
         token = lab.ask("access", "create", "shop", "--role", "tenant", "--tenant", "shop")["token"]
-        scene.run_script("whole-job.js", token, *arguments, lab=lab)
+        scene.run_script(script, token, *arguments, lab=lab)
         return lab
 
     def test_a_tenant_creates_a_network_a_group_and_a_private_vip_for_two_vms(self):
@@ -54,6 +54,13 @@ class WholeJob(unittest.TestCase):
         self.assertEqual([member["vm"] for member in lab.ask("group", "show", "shop/db")["status"]["members"]], ["vm1-1", "vm1-2"])
         url = f"http://{lab.ask('vip', 'show', 'orders')['private']}/whoami"
         eventually(lambda: lab.exec("vm1-1", "curl", "-s", "-m", "1", url, check=False).stdout.startswith("vm1-2"), "a member reaches the VIP")
+
+    def test_each_form_works_with_its_defaults(self):
+        self.build("d", script="dead-ends.js")
+
+    @long_tier
+    def test_warnings_conflicts_drains_and_lost_answers_lead_on(self):
+        self.build("e", "all", os.environ.get("CONSOLE_PICTURES", ""), script="dead-ends.js")
 
     @long_tier
     def test_it_edits_and_deletes_them_and_handles_floating_ips_and_tokens(self):

@@ -189,7 +189,7 @@ async function createRotateAndRevokeAToken(page) {
 async function leaveAGroupAndReadTheRest(page) {
   await go(page, "groups/shop/db/members");
   await backend(page, "vm1-1").uncheck();
-  await planAndApply(page, "open to all connections");
+  await planAndApply(page, "admits its whole tenant");
   assert.deepEqual((await api("GET", GROUP)).status.members.map(({ vm }) => vm), ["vm1-2"]);
   for (const [name, route, text] of [["first-page-full", "", "vpn"], ["events", "events", "orders (TCP 80)"], ["backends", "backends", "orders"]]) {
     await go(page, route);

@@ -23,7 +23,11 @@ ONLY = {
         "lab test_noticing.test_draining_a_mux",
     ),
     "kubernetes": ("kubernetes test_manifests.", "kubernetes test_released.", "kubernetes test_services.", "kubernetes test_values."),
-    "console-lab": ("console test_console.test_diffs_rates_and_json", "console test_console.test_it_publishes_two_vms"),
+    "console-lab": (
+        "console test_console.test_diffs_rates_and_json",
+        "console test_console.test_each_form_works",
+        "console test_console.test_it_publishes_two_vms",
+    ),
 }
 # Of these, it has all tests but those that are listed, and those that need a build of the last release.
 ALL_BUT = {
