@@ -12,7 +12,7 @@ import { seesVips, session } from "./data/session.js";
 import { frame } from "./shell/frame.js";
 import { openView, titleOf } from "./shell/sections.js";
 import { enter, onSessionChange, sessionEnded, setCaller, signInPage } from "./shell/sign-in.js";
-import { closeDialog } from "./widgets/overlay.js";
+import { closeDialog, dismissToast } from "./widgets/overlay.js";
 
 const SESSION_POLL_MS = 10_000;
 
@@ -59,6 +59,7 @@ onSessionChange(() => {
   forgetBefore(Infinity);
   forgetSite();
   forgetNames();
+  dismissToast();
   session.hasNetworks = false;
   reopen();
 });

@@ -31,16 +31,16 @@ export function closeDialog() {
   drawAndFind("dialog");
 }
 
-function dismiss() {
+export function dismissToast() {
   message = undefined;
   redraw();
 }
 
 /** A message with warnings stays until it is dismissed. @param {string} text @param {import("./parts.js").Tone} tone @param {Child} [warnings] */
 export function toast(text, tone = "ok", warnings) {
-  message = [notice(tone, text), warnings, warnings && h("button", { onclick: dismiss }, "Dismiss")];
+  message = [notice(tone, text), warnings, warnings && h("button", { onclick: dismissToast }, "Dismiss")];
   clearTimeout(timer);
-  if (!warnings) timer = setTimeout(dismiss, TOAST_MS);
+  if (!warnings) timer = setTimeout(dismissToast, TOAST_MS);
   redraw();
 }
 

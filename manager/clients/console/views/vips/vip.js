@@ -113,7 +113,7 @@ export function newFloatingIpView() {
   const content = newVipEditor("floating IP", true);
   return () => [
     heading("New floating IP", { parent: PARENT,
-      text: "A floating IP is a VIP that belongs to one VM, with all its ports. You can give it to another VM at any time." }),
+      text: "A floating IP is a VIP that belongs to one VM as a whole. You can give it to another VM at any time." }),
     content(),
   ];
 }
