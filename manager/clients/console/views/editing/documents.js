@@ -107,6 +107,7 @@ export function changeButtons(kind, tenant, name, etag, blocker) {
     isDangerous: true,
     async preview() {
       if (blocker) throw new Problem(409, blocker);
+      await request("get", kind.path, argumentsOf(kind, tenant, name)); // Only a read tells a tenant that the object is gone.
       return planPreview((await send(true)).data);
     },
     async apply() {

@@ -50,7 +50,10 @@ function confirmDeletion({ vip, name, version }) {
     title: `Delete ${name ?? vip}?`,
     verb: "Delete",
     isDangerous: true,
-    preview: async () => planPreview((await send(true)).data, `Clients can no longer reach ${vip}, and its open connections break.`),
+    async preview() {
+      await request("get", "/v1/vips/{vip}", { vip }); // Only a read tells a tenant that the VIP is gone.
+      return planPreview((await send(true)).data, `Clients can no longer reach ${vip}, and its open connections break.`);
+    },
     async apply() {
       await send(false);
       location.hash = PARENT[1];
