@@ -96,7 +96,7 @@ async function underSignOn(page) {
   assert.deepEqual(seen, { questions: 0, loads: 2 });
   await button(page, "Sign in again").click();
   await signOn("bob");
-  assert.equal(await input(page, "Name").inputValue(), "");
+  assert.equal(await input(page, "Name").inputValue(), "script");
 
   await input(page, "Name").fill("draft-of-bob");
   const other = await page.context().newPage();

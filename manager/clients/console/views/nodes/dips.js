@@ -105,7 +105,7 @@ const FIREWALLS = {
 
 /** @param {Shapes["Address"]} address */
 export function firewallOf({ firewall, groups, tenant }) {
-  if (groups.length) return ["By the rules of ", groups.map((group, i) => [i > 0 && ", ", link("group", `${tenant}/${group}`, group)])];
+  if (groups.length) return h("p", {}, "By the rules of ", groups.map((group, i) => [i > 0 && ", ", link("group", `${tenant}/${group}`, group)]));
   return firewall && FIREWALLS[firewall];
 }
 
