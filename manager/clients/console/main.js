@@ -12,7 +12,7 @@ import { seesVips, session } from "./data/session.js";
 import { frame } from "./shell/frame.js";
 import { openView, titleOf } from "./shell/sections.js";
 import { enter, onSessionChange, sessionEnded, setCaller, signInPage } from "./shell/sign-in.js";
-import { closeDialog } from "./widgets/overlay.js";
+import { closeDialog, dismissToast } from "./widgets/overlay.js";
 
 const SESSION_POLL_MS = 10_000;
 
@@ -39,6 +39,7 @@ function reopen() {
   if (view) new Poll("/v1/session", () => ({}), { everyMs: SESSION_POLL_MS, onData: setCaller });
   else document.title = "Sign in · Ananta";
   redraw();
+  queueMicrotask(() => document.querySelector(".bar [aria-current]")?.scrollIntoView({ block: "nearest" })); // On a phone, the sections scroll.
 }
 
 function onRoute() {
@@ -58,6 +59,7 @@ onSessionChange(() => {
   forgetBefore(Infinity);
   forgetSite();
   forgetNames();
+  dismissToast();
   session.hasNetworks = false;
   reopen();
 });

@@ -11,6 +11,7 @@ int query_matcher_init(struct query_matcher *m, const struct query_filter *filte
 	m->selector.n = 0;
 	m->blocks = nullptr;
 	m->may_be_address = filter->text[strspn(filter->text, "0123456789abcdefABCDEF.:")] == '\0';
+	m->has_range = filter->text[0] != '\0' && addr_range_parse(filter->text, &m->range, &(struct error){}) == 0;
 	return filter->labels[0] != '\0' ? selector_parse(filter->labels, &m->selector, err) : 0;
 }
 
@@ -43,6 +44,11 @@ bool query_text_is_in(const char *text, const char *name)
 static bool is_in_addr(const struct query_matcher *m, const struct ip_addr *addr)
 {
 	return m->may_be_address && !ip_addr_is_unspecified(addr) && query_text_is_in(m->filter->text, IP_ADDR_TEXT(addr));
+}
+
+bool query_matcher_has_range(const struct query_matcher *m, struct addr_range range)
+{
+	return m->has_range ? addr_range_overlaps(&m->range, &range) : is_in_addr(m, &range.first);
 }
 
 static bool is_in_private_address(const struct query_matcher *m, const struct ip_addr *dip)
@@ -81,6 +87,9 @@ static bool has_text(const struct query_matcher *m, enum object_kind kind, const
 	if (kind == OBJECT_HOST || kind == OBJECT_MUX)
 		return query_text_is_in(text, node->name) || is_in_addr(m, &node->addr) || is_in_addr(m, &node->addr6) ||
 		       is_in_addr(m, &node->outside.addrs[0]) || is_in_addr(m, &node->outside.addrs[1]);
+	for (uint32_t i = 0; kind == OBJECT_NETWORK && i < network->n_subnets; i++)
+		if (query_matcher_has_range(m, addr_range_of_prefix(&network->subnets[i])))
+			return true;
 	if (kind == OBJECT_NETWORK)
 		return is_in_pair(text, network->name, '@', network->tenant);
 	if (kind == OBJECT_GROUP)

@@ -50,7 +50,10 @@ function confirmDeletion({ vip, name, version }) {
     title: `Delete ${name ?? vip}?`,
     verb: "Delete",
     isDangerous: true,
-    preview: async () => planPreview((await send(true)).data, `Clients can no longer reach ${vip}, and its open connections break.`),
+    async preview() {
+      await request("get", "/v1/vips/{vip}", { vip }); // Only a read tells a tenant that the VIP is gone.
+      return planPreview((await send(true)).data, `Clients can no longer reach ${vip}, and its open connections break.`);
+    },
     async apply() {
       await send(false);
       location.hash = PARENT[1];
@@ -113,7 +116,7 @@ export function newFloatingIpView() {
   const content = newVipEditor("floating IP", true);
   return () => [
     heading("New floating IP", { parent: PARENT,
-      text: "A floating IP is a VIP that belongs to one VM, with all its ports. You can give it to another VM at any time." }),
+      text: "A floating IP is a VIP that belongs to one VM as a whole. You can give it to another VM at any time." }),
     content(),
   ];
 }
