@@ -170,24 +170,6 @@ static json_t *parse_scalar(const json_t *schema, const char *text)
 	return json_string(text);
 }
 
-static json_t *parse_structure(const struct assignment *a, const char *text)
-{
-	json_t *value = nullptr;
-	if (yaml_tree_read(text, strlen(text), &value, a->err) != 0)
-		error_prefix(a->err, "%.120s: ", a->path);
-	return value;
-}
-
-static json_t *parse_object(const struct assignment *a, const json_t *schema)
-{
-	if (a->text[0] == '{')
-		return parse_structure(a, a->text);
-	const char *field = json_object_iter_key(json_object_iter(json_object_get(schema, "properties")));
-	refuse(a, "has fields of its own; set one, like %.120s.%s=VALUE, or give a JSON object in quotes", a->path,
-	       field != nullptr ? field : "KEY");
-	return nullptr;
-}
-
 // Returns a word of the field as the document spells it, or NULL with an error.
 static json_t *respell_word(const struct assignment *a, const char *field, const char *word)
 {
@@ -198,6 +180,43 @@ static json_t *respell_word(const struct assignment *a, const char *field, const
 	else if (spelt == nullptr)
 		refuse(a, "must be valid UTF-8");
 	return spelt;
+}
+
+// Respells the backends within a value, which is that of `field` or an item of it.
+static int respell_backends(const struct assignment *a, const char *field, json_t *value)
+{
+	TRY(spend_steps(a, 1));
+	for (size_t i = 0; i < json_array_size(value); i++)
+		TRY(respell_backends(a, field, json_array_get(value, i)));
+	for (void *at = json_object_iter(value); at != nullptr; at = json_object_iter_next(value, at))
+		if (strcmp(json_object_iter_key(at), "labels") != 0)
+			TRY(respell_backends(a, json_object_iter_key(at), json_object_iter_value(at)));
+	if (!json_is_string(value) || (strcmp(field, "dip") != 0 && strcmp(field, "dips") != 0))
+		return 0;
+	json_auto_t *spelt = respell_word(a, field, json_string_value(value));
+	if (spelt != nullptr)
+		json_string_set(value, json_string_value(spelt));
+	return a->err->code;
+}
+
+static json_t *parse_structure(const struct assignment *a, const char *text)
+{
+	json_auto_t *value = nullptr;
+	if (yaml_tree_read(text, strlen(text), &value, a->err) != 0)
+		error_prefix(a->err, "%.120s: ", a->path);
+	else if (strcmp(a->path, "labels") != 0 && respell_backends(a, "", value) != 0)
+		return nullptr;
+	return TAKE(value);
+}
+
+static json_t *parse_object(const struct assignment *a, const json_t *schema)
+{
+	if (a->text[0] == '{')
+		return parse_structure(a, a->text);
+	const char *field = json_object_iter_key(json_object_iter(json_object_get(schema, "properties")));
+	refuse(a, "has fields of its own; set one, like %.120s.%s=VALUE, or give a JSON object in quotes", a->path,
+	       field != nullptr ? field : "KEY");
+	return nullptr;
 }
 
 // ---- The keys of items ----

@@ -36,7 +36,7 @@ static const struct operation operations[] = {
 		  ARG("exempt", ARG_JSON, IN_BODY,
 	          "The ports and protocols that its VMs may connect to in spite of `walls.blocked`, like `25` or `all`.",
 	          .shape = "[string]|null"),
-		  ARGS_EDIT),
+		  ARG_IF_VERSION, ARG_DRY_RUN, ARG_WAIT),
 	  .result = "{tenant: string, ...Change}",
 	  .run = tenants_set },
 	{ .name = "tenant.close",

@@ -317,6 +317,7 @@ START_TEST(an_assignment_takes_backends_by_name_and_port)
 	CHECK_RUN("ctl vip set web dips+=vm2 'dips[vm2].weight=3' snat.dips+=vm2", 0, "applied", "weight 3");
 	BACKENDS_ARE("10.1.1.11:8080 10.1.1.12:8080 10.1.1.11:8443 10.1.1.12:8443");
 	CHECK_RUN("ctl vip set web dips+=vm2 endpoints+=443:8443", 0, "unchanged");
+	CHECK_RUN("ctl vip set web 'endpoints[80].dips+={dip: vm2, weight: 3}'", 0, "unchanged");
 	CHECK_RUN("ctl vip set web dips-=vm1:8443 'endpoints[80].dips+=vm2:81'", 0, "applied");
 	BACKENDS_ARE("10.1.1.11:8080 10.1.1.12:81 10.1.1.12:8443");
 	CHECK_RUN("ctl vip set web dips-=vm1 endpoints-=443:8443", 0, "applied");
