@@ -122,7 +122,8 @@ static int check_blocks(const struct cluster_state *s, const char *tenant, bool 
 	return error_set(err, ERR_LIMIT,
 	                 "subnets: the rest of networks.prefixes is kept for other tenants than \"%s\"; an operator adds a "
 	                 "prefix, or allows more with %s",
-	                 tenant, is_v4 ? "`anantactl tenant set --max-addresses`" : "`anantactl tenant set --max-networks`");
+	                 tenant,
+	                 is_v4 ? "`anantactl tenant set --max-addresses`" : "`anantactl tenant set --max-networks`");
 }
 
 // `old` is NULL for a new network.

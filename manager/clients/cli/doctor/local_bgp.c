@@ -88,8 +88,8 @@ uint32_t local_bgp_count_sessions(struct error *why)
 			error_set(why, ERR_UNAVAILABLE, "the BGP session with %s does not come up: %s%s", router,
 			          bgp_session_explain(s, cause, sizeof cause),
 			          bgp_session_is_silent(s) && !has_password()
-			              ? ". This machine has no BGP password. If the router has one, give --password-file with a "
-			                "copy of /etc/ananta/issuer/bgp-password from a manager"
+			              ? ". This machine has no BGP password. If the router has one, give "
+			                "`anantactl join --password-file` a copy of /etc/ananta/issuer/bgp-password from a manager"
 			              : "");
 		else if (s->bfd == BFD_DOWN && why->code == 0)
 			error_set(why, ERR_UNAVAILABLE, "%s does not answer BFD, so failures take seconds to notice", router);
