@@ -21,6 +21,8 @@ INSTRUCTIONS = {
     "its reply": "agent reply",
     "new flow": "agent new connection",
     "new SNAT flow": "agent snat new connection",
+    "to a floating IP": "agent vm",
+    "from VM to VM": "agent plain",
     "Fastpath": "agent direct",
 }
 
@@ -35,9 +37,10 @@ def setup(run: Run) -> Table:
 
 def instructions() -> Table:
     counts = json.loads((REPOSITORY / "tests/bench/instructions.json").read_bytes())
-    lines = [["packet", "instructions", "over IPv6", "with 10 groups of 1,000 rules"]]
+    lines = [["packet", "instructions", "over IPv6", "closed VM", "with 10 groups of 1,000 rules"]]
     for label, name in INSTRUCTIONS.items():
-        lines.append([label, f"{counts[name]:,.0f}", *(f"{counts[key]:,.0f}" if key in counts else "" for key in (f"{name}, IPv6", f"{name}, groups"))])
+        keys = (name, f"{name}, IPv6", f"{name}, closed", f"{name}, groups")
+        lines.append([label, *(f"{counts[key]:,.0f}" if key in counts else "" for key in keys)])
     return lines
 
 
