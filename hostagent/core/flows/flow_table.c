@@ -395,7 +395,7 @@ void flow_entry_turn(const struct flow_table *t, struct flow_entry *e, enum flow
 	bool lacked_deltas = flow_state_lacks_deltas(flow_entry_state(e));
 	e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | state);
 	atomic_signal_fence(memory_order_release); // killed before these stores: attach makes the deltas
-	if (state == FLOW_UDP_DOUBTED)
+	if (state == FLOW_UDP_DOUBTED && !flow_entry_is_direct(e)) // a forbidden flow has this state too
 		e->asked_ms = 0;
 	else if (lacked_deltas && !flow_state_lacks_deltas(state))
 		flow_entry_set_deltas(t, e);

@@ -157,6 +157,26 @@ START_TEST(a_connection_that_the_vm_has_begun_goes_on)
 	}
 }
 
+START_TEST(a_forbidden_connection_stays_direct_and_returns_with_its_rule)
+{
+	for (uint32_t n = 0; next_case(&n);) {
+		if (!has_group)
+			continue;
+		EXPECT(keeps_dip(TCP_SYN));
+		remote_sends(TCP_SYN | TCP_ACK);
+		turn_on();
+		talk();
+		fixture_pass(&f, 200);
+		talk();
+		fixture_pass(&f, 200); // only the flow still says that the connection is direct
+		fixture_change(&f, test_put_group("shop", "g", "in any from anywhere"));
+		fixture_pass(&f, 1);
+		EXPECT(!keeps_dip(TCP_ACK));
+		fixture_change(&f, test_put_group("shop", "g", "in any from anywhere, out any to anywhere"));
+		talk();
+	}
+}
+
 START_TEST(a_new_connection_works_and_survives_a_restart)
 {
 	for (uint32_t n = 0; next_case(&n);) {
@@ -265,7 +285,7 @@ START_TEST(short_connections_and_datagrams_do_not_displace_an_idle_connection)
 
 SUITE_MAIN("direct connections", an_open_connection_goes_on_if_the_vm_speaks_next,
            an_open_connection_goes_on_if_the_remote_speaks_next, a_connection_that_the_vm_has_begun_goes_on,
-           a_new_connection_works_and_survives_a_restart, a_tcp_connection_outlives_its_flow,
+           a_forbidden_connection_stays_direct_and_returns_with_its_rule, a_new_connection_works_and_survives_a_restart, a_tcp_connection_outlives_its_flow,
            no_other_packet_keeps_the_dip, the_vm_begins_a_translated_connection_with_the_ports_of_an_earlier_direct_one,
            a_client_changes_from_the_dip_to_the_floating_ip_and_keeps_its_port,
            a_connection_of_a_floating_ip_does_not_become_a_direct_one,
