@@ -58,7 +58,7 @@ BAD_DOCUMENTS = [
     ("a VIP that is no address", put("vip", "203.0.113.300", 0), ["vip"]),
     ("a VIP that is a network", put("vip", "203.0.113.0/24", 0), ["vip"]),
     ("no VIP", drop("vip", 0), ["vip"]),
-    ("a DIP that is no address", put("dip", "vm1-1", 2), ["dip"]),
+    ("a DIP that is neither an address nor a VM's name", put("dip", "vm9-9", 2), ["dip"]),
     ("an unknown protocol", put("protocol", "sctp", 1), ["protocol"]),
     ("no tenant", drop("tenant", 0), ["tenant"]),
     ("a tenant that is a number", put("tenant", 7, 0), ["tenant"]),
