@@ -54,7 +54,8 @@ class Runner:
         self.release = release
         self.scratch = tempfile.TemporaryDirectory()
         self.authority = f"{self.scratch.name}/authority"
-        for words in (["pki", "init", self.authority], ["pki", "issue", "operator/check", "--authority", self.authority]):
+        names = ["--ca-names", "2001:db8::/32"]  # the changelog's step for a gateway at a public address
+        for words in (["pki", "init", self.authority, *names], ["pki", "issue", "operator/check", "--authority", self.authority]):
             subprocess.run([f"{binaries}/anantactl", *words], check=True, capture_output=True)
         self.environment = {**os.environ, "ANANTA_TLS": f"{self.authority}/operator-check", "ANANTA_MANAGERS": "127.0.0.1:1"}
 

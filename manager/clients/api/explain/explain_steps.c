@@ -640,16 +640,15 @@ static void say_way_from_vm(json_t *steps, const struct explain_trace *t)
 	}
 	if (t->n_hops == 0 || !say_first_host(steps, t, t->hops))
 		return;
-	if (t->is_to_closed_vm && t->n_hops > 1) {
+	const bool stays_in_network = t->network != nullptr && first->verdict == EXPLAIN_SENT;
+	if (t->n_hops > 1 && (t->is_to_closed_vm || (stays_in_network && t->vip == nullptr))) {
 		say_receiver(steps, t, &t->query.dst);
-	} else if (t->network == nullptr || first->verdict != EXPLAIN_SENT) {
+	} else if (!stays_in_network) {
 		say_onward(steps, t, first);
 		if (t->has_mux)
 			say_reply(steps, t);
 	} else if (t->vip != nullptr) {
 		say_way_to_vip(steps, t, 1);
-	} else if (t->n_hops > 1) {
-		say_receiver(steps, t, &t->query.dst);
 	}
 }
 

@@ -267,9 +267,12 @@ static void find_tokens(struct search *s)
 	struct access_request r = { .step = ACCESS_LIST };
 	for (uint32_t n_pages = 0; n_pages == 0 || (r.id[0] != '\0' && n_pages < SCAN_PAGES_MAX); n_pages++) {
 		SCOPED(access_reply_fini) struct access_reply reply = {};
-		if (s->words.is_addr || s->call->err.code != 0 ||
-		    access_client_ask(s->call->client, &r, &reply, &s->call->err) != 0)
+		if (s->words.is_addr || s->call->err.code != 0)
 			return;
+		if (access_client_ask(s->call->client, &r, &reply, &(struct error){}) != 0) { // only a leader lists tokens
+			s->is_complete = false;
+			return;
+		}
 		for (uint32_t i = 0; i < reply.n_tokens; i++) {
 			const struct access_token *t = &reply.tokens[i];
 			if (is_typed(s, t->id) || (t->kind == ACCESS_TOKEN && query_text_is_in(s->words.text, t->name)))

@@ -14,6 +14,7 @@ static const struct operation operations[] = {
 		  ARG("per_kind", ARG_NUMBER, IN_QUERY, "The largest number of matches of each kind. The default is 8.",
 	          .least = 1, .most = 100)),
 	  .result = "{items: [SearchMatch], complete: boolean (false: there may be further matches)}",
+	  .is_shared = true,
 	  .run = search_run },
 	{ .name = "name.list",
 	  .method = "GET",

@@ -410,6 +410,7 @@ static bool change_policy(struct trial *t, const struct choice *c)
 	char dip[IP_ADDR_TEXT_BYTES];
 	if (!is_known(c->vm) || c->vm->network == NONE)
 		return false;
+	CHECK(c->vm->address >= 0);
 	const enum vm_group group = (enum vm_group)trial_pick(t, N_VM_GROUPS);
 	const struct ip_addr addr = dip_of(t, c->vm->network, c->vm->address);
 	const bool is_own = trial_pick(t, 6) != 0;

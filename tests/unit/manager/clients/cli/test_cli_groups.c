@@ -130,7 +130,7 @@ START_TEST(a_floating_ip_keeps_its_open_ports_until_the_command_names_others)
 	begin();
 	(void)cluster_must(&cluster, "host host1 10.0.0.21");
 	CHECK_RUN(ATTACH "10.1.1.11 --tenant shop && ctl vip give 203.0.113.50 10.1.1.11", 0, "admits no connections");
-	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 --open 80:8080", 2, "translates no ports");
+	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 --open 80:8080", 2, "no port to translate to");
 	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 --open 22,500-510/udp,icmp", 0, "given");
 	CHECK_RUN("ctl vip give 203.0.113.50 10.1.1.11 && ctl vip show 203.0.113.50", 0, "unchanged",
 	          "open     tcp 22, udp 500-510, icmp");

@@ -106,6 +106,7 @@ static void check_repetition(struct row *r)
 		                                     "pki init --ca-names",
 		                                     "pki rotate --ca-names",
 		                                     "vip give --open",
+		                                     "tenant set --exempt",
 		                                     "vip create --to",
 		                                     "vip create --backup",
 		                                     "vip create --port",
@@ -143,11 +144,12 @@ END_TEST
 
 static void check_empty_value(struct row *r)
 {
-	static const char *const clearing[] = { "pool create --tenants",    "pool set --tenants", "host set --prefixes",
-		                                    "host set --tenants",       "host set --outside", "host attach --tenant",
-		                                    "host attach --groups",     "vm start --tenant",  "vm start --groups",
-		                                    "dip set --tenant",         "dip set --groups",   "grant set --verbs",
-		                                    "grant set --vip-prefixes", "vip give --open",    NULL };
+	static const char *const clearing[] = {
+		"pool create --tenants",    "pool set --tenants",   "host set --prefixes",  "host set --tenants",
+		"host set --outside",       "host attach --tenant", "host attach --groups", "vm start --tenant",
+		"vm start --groups",        "dip set --tenant",     "dip set --groups",     "grant set --verbs",
+		"grant set --vip-prefixes", "vip give --open",      "tenant set --exempt",  NULL
+	};
 	static const char *const checked_later[] = { "vip create --pool", "vip create --tenant", "kubernetes add --pool",
 		                                         "cluster add --api", "cluster add --raft",  NULL };
 	char *const pairs[][2] = { { "", "1" }, { "1", "" }, { " ", "1" }, { ",", "," } };
