@@ -75,7 +75,7 @@ class ServedTest(LabTest):
         began = time.monotonic()
         lab.exec("router1", "nft", "flush chain ip served c")
         self.admit(8080)
-        self.publish(document(wrong_port, endpoint(["vm1-1"], family=6)), document(limited, endpoint(["vm1-2"])))
+        self.publish(document(wrong_port, endpoint(["vm1-1"], family=6)), {**document(limited, endpoint(["vm1-2"])), "limits": "none"})
         eventually(lambda: not self.findings(), "the findings end")
         print(f"\n  named after {named_s:.1f} s, and over {time.monotonic() - began:.1f} s after the repair", end="")
         eventually(lambda: events("clients-failing-over") == broken, "each end has an event")
