@@ -41,6 +41,11 @@ def reword(text):
     return text
 
 
+def has_all_sessions(shell) -> bool:
+    muxes = json.loads(shell("anantactl -o json status || [ $? = 5 ]").stdout)["muxes"]
+    return muxes is not None and muxes["bgp_sessions_up"] == muxes["bgp_sessions"]
+
+
 def compare_reworded(compare, expected, output, *more):
     if isinstance(expected, str) and isinstance(output, str):
         expected, output = reword(expected), reword(output)
@@ -123,6 +128,7 @@ class Site(contextlib.ExitStack):
             shell = self.upgrade_by_hand(self.test.machines.values())
         else:
             shell = self.upgrade_lab(lab)
+            harness.eventually(lambda: has_all_sessions(shell), "the restarted muxes have their BGP sessions")
         version = machine.run([f"{self.new}/anantactl", "--version"]).stdout.split()[1]
         harness.eventually(lambda: list(json.loads(shell("anantactl -o json status || [ $? = 5 ]").stdout)["programs"]) == [version],
                            f"all programs are of {version}")
