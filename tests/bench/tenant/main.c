@@ -103,6 +103,7 @@ static void send_and_wait(struct sender *s, struct message *request)
 		account->tat = mono_from_us(1); // the tenant has waited for its share
 	request->request_id = 1;
 	s->has_answer = false;
+	request->schema = SCHEMA_KNOWN;
 	CHECK(conn_send(s->conn, request) == 0);
 	message_fini(request);
 	*request = (struct message){ .type = MESSAGE_COMMAND_REQUEST };
