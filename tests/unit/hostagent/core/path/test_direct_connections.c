@@ -285,8 +285,9 @@ START_TEST(short_connections_and_datagrams_do_not_displace_an_idle_connection)
 
 SUITE_MAIN("direct connections", an_open_connection_goes_on_if_the_vm_speaks_next,
            an_open_connection_goes_on_if_the_remote_speaks_next, a_connection_that_the_vm_has_begun_goes_on,
-           a_forbidden_connection_stays_direct_and_returns_with_its_rule, a_new_connection_works_and_survives_a_restart, a_tcp_connection_outlives_its_flow,
-           no_other_packet_keeps_the_dip, the_vm_begins_a_translated_connection_with_the_ports_of_an_earlier_direct_one,
+           a_forbidden_connection_stays_direct_and_returns_with_its_rule, a_new_connection_works_and_survives_a_restart,
+           a_tcp_connection_outlives_its_flow, no_other_packet_keeps_the_dip,
+           the_vm_begins_a_translated_connection_with_the_ports_of_an_earlier_direct_one,
            a_client_changes_from_the_dip_to_the_floating_ip_and_keeps_its_port,
            a_connection_of_a_floating_ip_does_not_become_a_direct_one,
            short_connections_and_datagrams_do_not_displace_an_idle_connection)
