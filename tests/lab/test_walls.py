@@ -193,6 +193,7 @@ class Walls(LabTest):
             return self.lab.ask("explain", dip(DB), f"{address}:22").get("reason") == "infrastructure"
 
         self.assertTrue(is_closed("169.254.77.7"))
+        n_subscriptions = self.lab.log("host2").count("event=subscribed")
         for node, login in (("host2", "172.30.0.2"), ("mux1", "172.30.0.3")):
             self.assertFalse(is_closed(login))
             self.lab.exec(node, "sh", "-c", f"ip link add login type veth peer name login-peer && ip address add {login}/24 dev login")
@@ -205,6 +206,7 @@ class Walls(LabTest):
         eventually(lambda: is_closed("172.30.0.4"), "the new address is closed")
         self.apply(endpoint([DB], PORT, PORT), vip="172.30.0.4", wait=False)
         eventually(lambda: not is_closed("172.30.0.4"), "a VIP that has taken the address over is open")
+        self.assertEqual(self.lab.log("host2").count("event=subscribed"), n_subscriptions)
 
     def test_a_vm_sends_no_more_than_its_limit(self):
         limit = 200

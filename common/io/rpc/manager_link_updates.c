@@ -63,6 +63,18 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 	}
 }
 
+// Repeats the subscription, from which the leader then takes only the node's other addresses.
+static void report_addresses(struct manager_link *l)
+{
+	if (!l->must_register_again || l->site_schema < SCHEMA_EXPLICIT)
+		return;
+	l->must_register_again = false;
+	(void)conn_send(l->conn, &(struct message){ .type = MESSAGE_SUBSCRIBE,
+	                                            .schema = SCHEMA_KNOWN,
+	                                            .fencing_token = l->fencing_token,
+	                                            .subscribe = l->config.subscribe });
+}
+
 static void end_update(struct manager_link *l, int code)
 {
 	const uint64_t version = l->next_version;
@@ -86,10 +98,8 @@ static void end_update(struct manager_link *l, int code)
 		                   .ack = { .version = version, .lease_version = lease_version } };
 	(void)conn_send(l->conn, &ack);
 	link_report_status(l, false);
-	if (l->must_register_again)
-		conn_close(l->conn);
-	else
-		link_send_pending(l);
+	report_addresses(l);
+	link_send_pending(l);
 }
 
 static void finish_update(struct manager_link *l)
@@ -240,8 +250,9 @@ void manager_link_set_other_addresses(struct manager_link *link, const struct ip
 	const struct node_info before = *node;
 	node->n_other_addresses = n;
 	memcpy(node->other_addresses, addresses, n * sizeof *addresses);
-	if (link->is_subscribed && !node_info_equal(node, &before))
-		conn_close(link->conn);
+	link->must_register_again |= link->is_subscribed && !node_info_equal(node, &before);
+	if (link->is_up && link->is_subscribed)
+		report_addresses(link);
 }
 
 void manager_link_hold(struct manager_link *link)

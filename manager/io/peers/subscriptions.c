@@ -285,9 +285,44 @@ static void filter_other_addresses(const struct store *store, struct node_info *
 	node->n_other_addresses = n;
 }
 
+// After a failure, the node's next subscription registers the addresses.
+static void on_addresses_stored(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result)
+{
+	if (err->code != 0 && p->state == PEER_SUBSCRIBED)
+		server_close_peer(p, nullptr);
+}
+
+// Stores a subscriber's other addresses, if they have changed. The node stays connected.
+static void update_other_addresses(struct peer *p, struct node_info reported)
+{
+	const struct store *store = &p->server->machine.state.store;
+	struct node_info *node = &p->subscribe.node;
+	const struct node_info before = *node;
+	node->n_other_addresses = reported.n_other_addresses;
+	memcpy(node->other_addresses, reported.other_addresses, sizeof node->other_addresses);
+	distrust_tenant(p);
+	filter_other_addresses(store, node);
+	struct change put = { .key = object_key_of_name(p->subscribe.role == ROLE_MUX ? OBJECT_MUX : OBJECT_HOST,
+		                                            node->name) };
+	const struct node_info *stored = store_lookup(store, &put.key);
+	if (stored == nullptr || node_info_equal(node, &before))
+		return;
+	struct error err = {};
+	put.node = *stored;
+	put.node.n_other_addresses = node->n_other_addresses;
+	memcpy(put.node.other_addresses, node->other_addresses, sizeof node->other_addresses);
+	if (commands_propose(p, 0, &(struct change_list){ 1, 1, &put }, &(struct snat_op_list){}, &(struct command_terms){},
+	                     on_addresses_stored, &err) != 0)
+		on_addresses_stored(p, 0, &err, 0);
+}
+
 void subscriptions_on_request(struct peer *p, const struct message *m)
 {
 	struct error err = { 0 };
+	if (p->state == PEER_SUBSCRIBED && p->has_acked) {
+		update_other_addresses(p, m->subscribe.node);
+		return;
+	}
 	if (p->state != PEER_OPEN) {
 		error_set(&err, ERR_INVALID, "this connection has subscribed already");
 		server_close_peer(p, &err);
@@ -368,7 +403,7 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 	}
 }
 
-// A VIP or a DIP may take over an address that a node has reported as its own. That node must register again, or VMs
+// A VIP or a DIP may take over an address that a node has reported as its own. That node's record must lose it, or VMs
 // could not reach the address. Each second examines one slice of the nodes.
 static void review_other_addresses(struct server *s)
 {
@@ -376,12 +411,8 @@ static void review_other_addresses(struct server *s)
 	const uint32_t first = (uint32_t)(uv_now(s->loop) / 1000 % n_slices) * NODES_PER_REVIEW;
 	for (uint32_t i = first + NODES_PER_REVIEW; i-- > first;) {
 		struct peer *p = i < s->roster->n ? s->roster->items[i]->peer : nullptr;
-		if (p == nullptr || p->subscribe.node.n_other_addresses == 0)
-			continue;
-		struct node_info node = p->subscribe.node;
-		filter_other_addresses(&s->machine.state.store, &node);
-		if (node.n_other_addresses < p->subscribe.node.n_other_addresses)
-			server_close_peer(p, nullptr);
+		if (p != nullptr && p->subscribe.node.n_other_addresses > 0)
+			update_other_addresses(p, p->subscribe.node);
 	}
 }
 
