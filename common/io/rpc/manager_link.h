@@ -69,8 +69,7 @@ NODISCARD int manager_link_create(uv_loop_t *loop, const struct manager_link_con
 // learns by itself, from its updates.
 void manager_link_learn(struct manager_link *link, const struct store *store);
 
-// Sets the other addresses of the subscriber's node. If they have changed, the link reconnects, since only a
-// subscription registers a node.
+// Sets the other addresses of the subscriber's node. If they have changed, the link tells the leader.
 void manager_link_set_other_addresses(struct manager_link *link, const struct ip_prefix *addresses, uint32_t n);
 
 // From hold to release the subscriber is busy. An update waits for the release, and so does a new connection's
