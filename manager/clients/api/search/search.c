@@ -313,7 +313,7 @@ static void find_tenants(struct search *s)
 static const struct searched_kind kinds[] = {
 	{ find_vips, add_vip },   { find_dips, add_dip },     { find_hosts, add_node },
 	{ find_muxes, add_node }, { find_groups, add_group }, { find_networks, add_network },
-	{ find_pools, nullptr }, { find_tenants, nullptr }, { find_tokens, nullptr },
+	{ find_pools, nullptr },  { find_tenants, nullptr },  { find_tokens, nullptr },
 };
 
 // Parses the search text, and replaces a member of a private network with its DIP. Text that names no member is kept,
