@@ -1,7 +1,6 @@
 // An assignment changes one value of a document, the comparison names that value, and YAML keeps the document.
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/text.h"
 #include "manager/clients/documents/document_diff.h"
@@ -169,14 +168,13 @@ START_TEST(the_work_grows_with_the_items_and_has_a_limit)
 	size_t length = (size_t)sprintf(text, "deny+=10.0.0.0/24");
 	for (int i = 1; i < 4096; i++)
 		length += (size_t)sprintf(text + length, ",10.%d.%d.0/24", i / 256, i % 256);
-	const clock_t start = clock();
 	for (const char *sign = "++-"; *sign != '\0'; sign++) {
 		text[strlen("deny")] = *sign;
 		ck_assert_int_eq(document_edit_apply(&editor, vip, text, &err), 0);
 		const json_t *endpoint = json_array_get(json_object_get(vip, "endpoints"), 1);
 		ck_assert_uint_eq(json_array_size(json_object_get(endpoint, "deny")), *sign == '+' ? 4096 : 0);
 	}
-	ck_assert_int_lt(clock() - start, 2 * CLOCKS_PER_SEC); // comparing all pairs took 50 s
+	ck_assert_uint_lt(editor.n_steps, 3ul * 4096 * 16); // comparing all pairs would take 4,096 steps for each item
 	text[strlen("deny")] = '+';
 	int n = 0;
 	while (n < 256 && document_edit_apply(&editor, vip, text, &err) == 0)
