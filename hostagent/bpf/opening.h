@@ -40,12 +40,27 @@ static __always_inline bool meets_open_socket(struct __sk_buff *skb, struct pack
 	return is_open;
 }
 
+// Takes one of the entries that the worker has set aside in its flow table for new connections. Returns false if none
+// is left. An absent worker sets none aside, and only the records limit the connections then.
+static __always_inline bool take_opening(void)
+{
+	struct cache_control *control = find_control_block();
+	if (control == nullptr)
+		return false;
+	if (control->n_openings_left <= 0)
+		return is_agent_away();
+	ATOMIC_ADD(&control->n_openings_left, -1);
+	return true;
+}
+
 // Gives a new flow its record. It reuses the record of the tuple's previous flow, unless the worker has yet to read
-// that. Returns false if no slot is available.
+// that. Returns false if no slot is available, or if the flow table may have no room for the connection.
 static __always_inline bool open_record(const struct packet *p, const struct cache_entry *e, struct flow *f)
 {
 	__u32 earlier = 0;
 	__u8 serial = 0;
+	if (p->protocol == IPPROTO_TCP && !take_opening())
+		return false;
 	const struct shared_tuple t = tuple_by_entry(e, p);
 	const __u64 hash = hash_tuple(&t);
 	if (!flow_at(p->record - 1, f) || is_dirty(f)) {

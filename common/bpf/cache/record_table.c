@@ -43,6 +43,16 @@ uint16_t record_table_find_port(const struct record_table *t, const struct share
 	return tuple->remote_port;
 }
 
+bool record_table_has_unread_handshake(const struct record_table *t, const struct shared_tuple *tuple)
+{
+	const int place = record_table_find(t, tuple);
+	if (place == NO_RECORD)
+		return false;
+	const struct shared_record *r = record_table_at(t, (uint32_t)place);
+	const uint64_t events = __atomic_load_n(&r->events, __ATOMIC_RELAXED);
+	return record_count_events(events, EVENT_COMPLETED) != 0 && !record_is_over(r);
+}
+
 void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended)
 {
 	const int place = record_table_find(t, tuple);

@@ -40,6 +40,10 @@ int record_table_find(const struct record_table *t, const struct shared_tuple *t
 // filters have remapped the flow (hostagent/bpf/remaps.h).
 uint16_t record_table_find_port(const struct record_table *t, const struct shared_tuple *tuple);
 
+// Returns true if the filters have carried the end of this tuple's handshake, the worker has not read that yet, and the
+// connection is still open.
+bool record_table_has_unread_handshake(const struct record_table *t, const struct shared_tuple *tuple);
+
 // Revokes the permit of this tuple's flow, so that its next packet is punted to the worker. If the flow `has_ended`,
 // its client may also open another one. Neither applies to another flow with the same tuple: a direct one, a remapped
 // one, or a newer one that the worker has not read yet.

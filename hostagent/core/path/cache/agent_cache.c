@@ -58,7 +58,11 @@ bool agent_cache_create(struct agent *a, const struct cache_memory *memory)
 {
 	a->cache = flow_cache_create(memory, &(struct cache_program){ decide, count, prepare, a });
 	a->records = memory->records;
-	return a->cache != nullptr;
+	if (a->cache == nullptr)
+		return false;
+	a->news.n_granted = 0;
+	record_sync_grant_openings(a);
+	return true;
 }
 
 void agent_cache_review(struct agent *a)

@@ -89,8 +89,7 @@ static enum drop_reason make_room(struct agent *a, struct decision *d, enum flow
 	counter_add(&a->counters.flows_replaced, d->n_displaced);
 	const enum drop_reason reason = agent_flows_make_room(a, &d->tuple, true);
 	// The machine has accepted that connection by now, so it would hang without a flow.
-	const bool may_exceed = reason == DROP_DIP_FLOWS_FULL && d->tuple.protocol == IP_PROTO_TCP;
-	return may_exceed && !flow_table_is_full(&a->flows) ? DROP_NONE : reason;
+	return d->tuple.protocol == IP_PROTO_TCP && !flow_table_is_full(&a->flows) ? DROP_NONE : reason;
 }
 
 struct flow_entry *kernel_only_add_entry(struct agent *a, struct shared_record *r, const struct flow_tuple *t,

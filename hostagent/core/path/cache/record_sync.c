@@ -8,6 +8,7 @@
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/review.h"
+#include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/conntrack/syn_acks.h"
 #include "hostagent/core/path/packet/keys.h"
 
@@ -262,6 +263,8 @@ static void sync_record(struct agent *a, uint32_t place)
 	struct shared_record *r = record_table_at(a->records, place);
 	struct dirty_record n = { .record = r, .reading = record_table_begin_reading(a->records, place) };
 	kernel_only_note_reuse(a, r);
+	if (r->is_new && r->tuple.protocol == IP_PROTO_TCP && has_event(&n, EVENT_ASKED) && a->room.n_set_aside > 0)
+		a->room.n_set_aside--;
 	const uint16_t meter = kernel_only_read_tuple(a, r, &n.tuple) ? follow_flow(a, &n) : METER_NONE;
 	count_reading(a, &n, meter);
 	flow_cache_on_permit_used(a->cache, r->permit);
@@ -330,6 +333,20 @@ static uint32_t read_some(struct agent *a, uint32_t at, uint32_t n_most, bool is
 	return at;
 }
 
+// A round postpones the youngest records, so only connections of the last two rounds can be unread. That bound frees
+// the entry of a connection whose record was evicted before the worker read it.
+void record_sync_grant_openings(struct agent *a)
+{
+	int64_t *n_left = &flow_cache_control_block(a->cache)->n_openings_left;
+	const int64_t n_unused = __atomic_load_n(n_left, __ATOMIC_RELAXED);
+	const uint32_t n_opened = (uint32_t)(a->news.n_granted - n_unused);
+	const uint32_t n_recent = a->news.n_opened_before + n_opened;
+	const int64_t n_unread = a->room.n_set_aside > n_unused ? a->room.n_set_aside - n_unused : 0;
+	a->news.n_granted = agent_flows_set_aside(a, n_unread < n_recent ? (uint32_t)n_unread : n_recent);
+	a->news.n_opened_before = n_opened;
+	__atomic_fetch_add(n_left, a->news.n_granted - n_unused, __ATOMIC_RELAXED);
+}
+
 void record_sync_poll(struct agent *a)
 {
 	a->news.has_caught_up = false;
@@ -341,8 +358,10 @@ void record_sync_poll(struct agent *a)
 		a->news.at = 0;
 		return;
 	}
-	if (a->news.at == 0)
+	if (a->news.at == 0) {
 		kernel_only_expire(a, RECORD_SYNC_PERIOD_US);
+		record_sync_grant_openings(a);
+	}
 	a->news.at = read_some(a, a->news.at, RECORD_SYNC_BATCH, true);
 }
 

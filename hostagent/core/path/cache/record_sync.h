@@ -19,6 +19,9 @@
 // A flow that has just begun waits for the next pass, since it may be over by then.
 void record_sync_poll(struct agent *a);
 
+// Tells the filters how many TCP connections they may open until the next pass, and sets room aside for those.
+void record_sync_grant_openings(struct agent *a);
+
 // Returns true if records may need the worker's attention, because the cache has entries or kernel-only flows are open.
 // It needs no configuration.
 static inline bool record_sync_is_needed(const struct agent *a)

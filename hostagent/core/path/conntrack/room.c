@@ -1,6 +1,7 @@
 #include "hostagent/core/path/conntrack/room.h"
 
 #include "common/base/reserve.h"
+#include "hostagent/core/flows/delivered.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering.h"
@@ -39,15 +40,32 @@ static struct flow_entry *find_evictable(struct agent *a, uint32_t at, bool take
 	return e != nullptr ? e : flow_table_find_idle(&a->flows, dip, takes_idle, FLOWS_GIVE_WAY_BUDGET);
 }
 
+// Returns true if the flow is a TCP handshake that the filters have seen complete, or that is likely to complete soon.
+// With evictable flows beyond a 64th of its DIP's flows, the oldest handshake has had its chance.
+static bool is_live_handshake(const struct agent *a, uint32_t at, const struct flow_entry *e)
+{
+	const enum flow_state state = flow_entry_state(e);
+	if (state != FLOW_SYN && state != FLOW_SYN_ACK)
+		return false;
+	const bool is_flooded = a->dip_flows.n_evictable[at] > a->dip_flows.n_flows[at] / 64;
+	if (!is_flooded && flow_entry_idle_s(&a->flows, e) < FLOWS_HANDSHAKE_S)
+		return true;
+	if (a->cache == nullptr)
+		return false;
+	const struct shared_tuple tuple = flow_delivered_tuple(&a->flows, e);
+	return record_table_has_unread_handshake(a->records, &tuple);
+}
+
 // Forgets a flow of the DIP in this place: the oldest evictable one, or with `takes_idle` one that is idle. That search
-// spares the live flows of small endpoints. False: there is none.
+// spares live handshakes, and the live flows of small endpoints. Returns false if there is none.
 static bool give_way(struct agent *a, uint32_t at, bool takes_idle)
 {
 	for (uint32_t i = 0; i < FLOWS_CHOICE && at != DIP_FLOWS_NO_PLACE; i++) {
 		struct flow_entry *e = find_evictable(a, at, takes_idle);
 		if (e == nullptr)
 			return false;
-		if (takes_idle && !flow_state_is_over(flow_entry_state(e)) && is_small(a, at, metering_meter_of(a, e))) {
+		if (is_live_handshake(a, at, e) ||
+		    (takes_idle && !flow_state_is_over(flow_entry_state(e)) && is_small(a, at, metering_meter_of(a, e)))) {
 			flow_table_note(&a->flows, e);
 			continue;
 		}
@@ -111,12 +129,22 @@ static uint32_t count_unreserved(const struct agent *a)
 
 void agent_flows_follow_reserve(struct agent *a)
 {
-	a->room.n_early = agent_flows_early(count_unreserved(a));
+	const uint32_t n_early = agent_flows_early(count_unreserved(a));
+	a->room.n_early = n_early > a->room.n_set_aside ? n_early - a->room.n_set_aside : 0;
+}
+
+uint32_t agent_flows_set_aside(struct agent *a, uint32_t n_unread)
+{
+	const uint32_t n_taken = a->flows.n_flows + n_unread;
+	const uint32_t n_further = count_unreserved(a) > n_taken ? (count_unreserved(a) - n_taken) / 2 : 0;
+	a->room.n_set_aside = n_unread + n_further;
+	agent_flows_follow_reserve(a);
+	return n_further;
 }
 
 static bool is_full_for(const struct agent *a, uint32_t at)
 {
-	if (flow_table_is_full(&a->flows))
+	if (flow_table_is_full(&a->flows) || a->flows.n_flows + a->room.n_set_aside >= a->flows.capacity)
 		return true;
 	return a->flows.n_flows >= count_unreserved(a) && at != DIP_FLOWS_NO_PLACE &&
 	       !agent_config_reserve_admits(a->config, dip_flows_dip_at(&a->dip_flows, at), a->flows.capacity,

@@ -10,6 +10,9 @@
 //                                                 flows goes, as above. Otherwise the new one is refused
 //   only the reserve is left (reserve.h)          the table counts as full for a DIP that has its part of the reserve
 //
+// A TCP handshake that is under way gives way only to a flood. Its VM may have accepted the connection, which would then
+// hang for lack of room. For the same reason, the filters open only connections for which entries are set aside.
+//
 // An endpoint is *large* if it has a 16th of its DIP's flows, or its even share of them. Its datagram flows can go at
 // any age, since the client's next datagram begins the flow again. So a DNS server works at any rate.
 // A flood of SYNs costs nobody an established connection, and handshakes still end, since the oldest flows go first.
@@ -25,6 +28,7 @@
 #define FLOWS_TIDY_BUDGET 64 // and notes for those that are out of date
 #define FLOWS_CHOICE 8 // flows among which one is chosen
 #define FLOWS_REFUSED_S 10 // after a refusal, room counts as short for so long
+constexpr uint32_t FLOWS_HANDSHAKE_S = 3; // a handshake is overdue after this much silence
 
 // Returns the count at which the last 32nd of `limit` begins. From there on, it is time to make room.
 static inline uint32_t agent_flows_early(uint32_t limit)
@@ -34,6 +38,10 @@ static inline uint32_t agent_flows_early(uint32_t limit)
 
 // Sets room.n_early, which depends on the configuration. Call it regularly.
 void agent_flows_follow_reserve(struct agent *a);
+
+// Sets entries aside for the `n_unread` connections that the filters have opened and the worker may not know yet, and
+// for further ones. Returns the number of those further ones, which is half of the remaining room.
+uint32_t agent_flows_set_aside(struct agent *a, uint32_t n_unread);
 
 // Makes room for one more flow when a quota or the table is nearly used up. It is the slow part of
 // agent_flows_make_room, and has the same result.

@@ -166,6 +166,7 @@ enum { LOSS_SLOTS = 256 };
 
 struct flow_room {
 	uint32_t n_early; // from so many flows on, a new one takes the slow way to its room
+	uint32_t n_set_aside; // entries for the connections that the filters have opened unseen, or may still open
 	uint32_t cursor; // where the search for datagram flows goes on
 	uint32_t short_until_s; // a flow was refused lately
 	uint16_t last_meter; // of the last datagram flow that gave way
@@ -179,6 +180,8 @@ struct record_sync {
 	struct mono_time loads_read; // when a choice by load last had all records read
 	uint32_t at; // the place where that round goes on; 0: it has ended
 	uint32_t expired; // the last block in which flows were expired
+	uint32_t n_granted; // the connections that the filters may open from the start of this round on
+	uint32_t n_opened_before; // and those that they opened during the previous round
 	uint64_t n_read; // records
 	uint64_t serial; // of the configuration by which kernel-only flows are evaluated
 	uint32_t n_to_review; // blocks

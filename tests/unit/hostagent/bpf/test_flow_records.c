@@ -1,4 +1,6 @@
 // The records of an agent's filters, and what the worker makes of them. These tests need the native build's clock.
+#include <stdcountof.h>
+
 #include "common/base/memory.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
@@ -518,6 +520,65 @@ START_TEST(a_flood_that_outruns_the_worker_overwrites_no_unread_record)
 	end_without_comparing();
 }
 
+// Plays a script at the agent with filters alone. Returns false at the first packet that does not pass.
+static bool play_with_filters(struct talk *t, const char *script)
+{
+	for (; *script != '\0'; script++) {
+		const bool is_reply = *script >= 'a';
+		const uint8_t syn = *script == 'S' || *script == 's' ? TCP_SYN : 0;
+		struct test_frame frame = make(t, is_reply, *script == 'S' ? syn : syn | TCP_ACK, 0);
+		rig.action = is_reply ? CACHE_REPLY : CACHE_UNWRAP;
+		agent_rig_set_clock(&rig, &cached);
+		if (!rig_run(&rig, &frame, 0) && !agent_rig_receive(&rig, &cached, &frame, is_reply))
+			return false;
+	}
+	return true;
+}
+
+// Opens connections until one is refused, and lets the worker read its records after every `n_per_pass` of them.
+// Checks that each accepted connection has a flow and goes on, and returns their number.
+static uint32_t connect_until_refused(uint32_t max_dip_flows, uint32_t n_per_pass)
+{
+	static struct talk talks[1024 + 1];
+	const uint32_t usual = max_flows;
+	max_flows = countof(talks) - 1;
+	begin_warm();
+	max_flows = usual;
+	cached.agent.settings.max_dip_flows = max_dip_flows;
+	uint32_t n = 0;
+	for (; n < countof(talks); n++) {
+		talks[n] = stranger(n, IP_PROTO_TCP);
+		if (!play_with_filters(&talks[n], "S"))
+			break;
+		ck_assert(play_with_filters(&talks[n], "sA"));
+		if ((n + 1) % n_per_pass == 0)
+			pass_us(RECORD_SYNC_PERIOD_US);
+	}
+	pass_us(RECORD_SYNC_PERIOD_US);
+	pass_us(RECORD_SYNC_PERIOD_US);
+	ck_assert_uint_eq(traffic_of(&cached, IP_PROTO_TCP).outcomes[TRAFFIC_COMPLETED], n);
+	for (uint32_t i = 0; i < n; i++)
+		ck_assert_msg(play_with_filters(&talks[i], "Aa"), "connection %u of %u hangs", i, n);
+	end_without_comparing();
+	return n;
+}
+
+START_TEST(the_filters_open_no_more_connections_than_the_flow_table_can_take)
+{
+	static const uint32_t n_per_pass[] = { 7, 100, 300, 600, 2000 };
+	for (uint32_t i = 0; i < countof(n_per_pass); i++) {
+		const uint32_t n = connect_until_refused(UINT32_MAX, n_per_pass[i]);
+		ck_assert_msg(n >= 1000, "%u connections with %u in each pass", n, n_per_pass[i]);
+	}
+}
+
+START_TEST(a_dip_at_its_limit_evicts_no_connection_whose_handshake_the_worker_has_yet_to_read)
+{
+	static const uint32_t n_per_pass[] = { 7, 100, 200, 2000 };
+	for (uint32_t i = 0; i < countof(n_per_pass); i++)
+		ck_assert_uint_ge(connect_until_refused(256, n_per_pass[i]), 240);
+}
+
 START_TEST(the_next_agent_hears_of_connections_before_a_flood_and_of_only_a_part_of_that)
 {
 	begin_warm();
@@ -670,6 +731,8 @@ int main(void)
 	};
 	const TTest *const of_limits[] = {
 		a_flood_that_outruns_the_worker_overwrites_no_unread_record,
+		the_filters_open_no_more_connections_than_the_flow_table_can_take,
+		a_dip_at_its_limit_evicts_no_connection_whose_handshake_the_worker_has_yet_to_read,
 		the_next_agent_hears_of_connections_before_a_flood_and_of_only_a_part_of_that,
 		a_flood_of_questions_evicts_no_connection_and_no_flow_of_a_calm_port,
 		a_slow_server_answers_a_burst_of_questions_as_the_vip,

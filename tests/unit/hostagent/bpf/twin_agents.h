@@ -9,8 +9,7 @@
 
 #include "tests/unit/hostagent/bpf/agent_rig.h"
 
-enum { N_FLOWS = 131072 };
-
+static uint32_t max_flows = 262144; // of the agents that begin() makes
 static struct agent_fixture plain, cached;
 static struct rig rig;
 static struct rig_totals totals;
@@ -101,7 +100,7 @@ static void run_whole(struct talk t)
 static void begin(void)
 {
 	for (int i = 0; i < 2; i++) {
-		fixture_init(i == 0 ? &plain : &cached, N_FLOWS);
+		fixture_init(i == 0 ? &plain : &cached, max_flows);
 		fixture_share(i == 0 ? &plain : &cached);
 		if (agent_rig_serves_vm)
 			fixture_change(i == 0 ? &plain : &cached, test_put_vip(fixture_service(addr(VIP), backend())));

@@ -264,6 +264,25 @@ START_TEST(a_dip_at_its_quota_is_refused_and_others_are_not)
 }
 END_TEST
 
+// The VM may have accepted the connection by then, and it would find no room again.
+START_TEST(the_last_handshakes_that_fit_are_not_evicted_until_they_are_overdue)
+{
+	for (int is_table_full = 0; is_table_full < 2; is_table_full++) {
+		set_up(is_table_full ? 1024 : 2048, is_table_full ? UINT32_MAX : 1024, 1024);
+		for (uint32_t i = 0; i < 1020; i++)
+			ck_assert(connect_to(VM1, 80, i));
+		struct clients syns = clients_make(VM1, 80, TCP_SYN);
+		for (uint32_t i = 0; i < 10; i++)
+			ck_assert_int_eq(deliver(&syns, 2000 + i), i < 4);
+		ck_assert_uint_eq(f.agent.counters.flows_gave_way_loose, 0);
+		agent_set_now(&f.agent, at_s(1000 + FLOWS_HANDSHAKE_S));
+		ck_assert(deliver(&syns, 3000));
+		check_counts();
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
 START_TEST(counts_are_those_of_the_table_whatever_happens)
 {
 	static const uint8_t flags[] = { TCP_SYN, TCP_ACK, TCP_RST, TCP_FIN | TCP_ACK };
@@ -443,5 +462,7 @@ SUITE_MAIN("agent flow room", the_reserve_of_the_table_is_kept_only_if_another_t
            a_busy_dns_server_answers_everybody_and_leaves_room_for_connections,
            an_endpoint_that_fills_its_dips_room_with_connections_shuts_out_no_other,
            a_full_table_takes_idle_flows_of_the_heaviest_dip_only, a_syn_flood_takes_no_idle_flow_of_a_heavier_dip,
-           a_dip_at_its_quota_is_refused_and_others_are_not, counts_are_those_of_the_table_whatever_happens,
-           a_drain_does_not_wait_for_connections_that_are_over, a_vms_packet_of_a_lost_flow_is_dropped_without_room)
+           a_dip_at_its_quota_is_refused_and_others_are_not,
+           the_last_handshakes_that_fit_are_not_evicted_until_they_are_overdue,
+           counts_are_those_of_the_table_whatever_happens, a_drain_does_not_wait_for_connections_that_are_over,
+           a_vms_packet_of_a_lost_flow_is_dropped_without_room)
