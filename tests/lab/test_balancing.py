@@ -103,9 +103,11 @@ class Balancing(TrafficTest):
     def test_all_muxes_choose_the_same_dip_for_a_connection(self):
         self.apply(endpoint(self.backends))
 
+        # A client's RST sometimes overtakes its last ACK, and the filters then punt about five packets of that port.
+        # So each backend needs dozens of connections before its share of punts means anything.
         def who_answers(mux):
             self.route_through(mux)
-            return self.lab.tool("client1", "from_ports", self.vip, 80, 24000, 24039)
+            return self.lab.tool("client1", "from_ports", self.vip, 80, 24000, 24299)
 
         self.assertEqual(who_answers(self.muxes[0]), who_answers(self.muxes[1]))
 
