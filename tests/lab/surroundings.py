@@ -297,6 +297,25 @@ def members(site):
     site.when_started.append(start_vms)
 
 
+def closed_vms(site):
+    """The backends are a tenant's VMs without a security group, and the operator blocks connections from VMs to the services' ports."""
+    service, guests = site.add_service(), {}
+    site.configure("agent", lambda config: config.update(proxy_arp=True))
+    site.lab.anantactl("settings", "set", "walls.blocked+=" + json.dumps({"protocol": "tcp", "ports": f"{PORTS[0]}-{PORTS[-1]}"}))
+    for server in SERVERS:
+        service.dips[server] = f"10.0.0.22{server[-1]}", f"{topology.FABRIC6}::22{server[-1]}"
+        guests[server] = site.add_guest(server, "vm2", service.dips[server], ("10.0.0.1", topology.VM_GATEWAY6))
+        site.serve(service, server, service.dips[server], guests[server])
+
+    def attach_vms():
+        for server, enter in guests.items():
+            mac = json.loads(site.lab.exec(server, *enter, "ip", "-json", "link", "show", "eth0").stdout)[0]["address"]
+            for address in service.dips[server]:
+                site.lab.anantactl("vm", "start", f"closed{server[-1]}", server, "--tenant", "default", "--dip", address, "--interface", "vm2", "--mac", mac)
+
+    site.when_started.append(attach_vms)
+
+
 def no_cache(site):
     """The flow cache is turned off, so every packet passes the mux and the agent."""
     for program in ("mux", "agent"):
@@ -312,4 +331,5 @@ def xdp(site):
     site.configure("mux", lambda config: config["uplink"].update(xdp=config["uplink"].get("cache_entries") != 0))
 
 
-ROWS = (plain, dmz, bridge, firewall, stateful_filter, no_tunnels, holder, database, by_load, second_nic, real_wire, plugin, as_is, members, no_cache, xdp)
+ROWS = (plain, dmz, bridge, firewall, stateful_filter, no_tunnels, holder, database, by_load, second_nic, real_wire, plugin, as_is, members, closed_vms,
+        no_cache, xdp)
