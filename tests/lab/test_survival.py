@@ -276,8 +276,10 @@ class Draining(SurvivalTest):
         shown = self.lab.ask("vip", "show", self.vip)["status"]
         self.assertEqual([row["dip"] for row in shown["drained"]], [dip(self.backends[0])])
         self.assertIn(dip(self.backends[0]), self.earlier_owners())
+        eventually(lambda: " draining " in self.lab.anantactl("vip", "show", self.vip).stdout, "vip show says that connections are left")
         self.assert_unbroken(load)
         eventually(lambda: self.row(self.backends[0])["flows"] == 0, "none is left")
+        eventually(lambda: " draining " not in self.lab.anantactl("vip", "show", self.vip).stdout, "vip show says that none is left")
         self.assertEqual(self.row(self.backends[0])["state"], "drained")
         self.lab.anantactl("dip", "undrain", dip(self.backends[0]))
         self.wait_newcomers(self.backends[:3])

@@ -147,9 +147,26 @@ static void print_vm(const json_t *document, const json_t *vm)
 
 // ---- endpoints ----
 
-static void add_dip(struct table *t, json_t *endpoint, json_t *dip)
+// Returns the open connections of an endpoint's backend. `traffic` is that of the whole VIP.
+static uint64_t count_open(const json_t *traffic, const json_t *endpoint, const json_t *dip)
+{
+	const json_t *endpoints = json_object_get(traffic, "endpoints");
+	for (size_t i = 0; i < json_array_size(endpoints); i++) {
+		if (!is_word(json_array_get(endpoints, i), "name", json_get_text(endpoint, "name")))
+			continue;
+		const json_t *dips = json_object_get(json_array_get(endpoints, i), "dips");
+		for (size_t k = 0; k < json_array_size(dips); k++)
+			if (is_word(json_array_get(dips, k), "dip", json_get_text(dip, "dip")))
+				return json_get_number(json_array_get(dips, k), "open");
+	}
+	return 0;
+}
+
+static void add_dip(struct table *t, const json_t *traffic, json_t *endpoint, json_t *dip)
 {
 	json_auto_t *row = json_copy(dip);
+	if (json_given(dip, "drained_since") != nullptr && count_open(traffic, endpoint, dip) > 0)
+		json_object_set_new(row, "drained_since", json_string("draining"));
 	json_object_set(row, "of", endpoint);
 	if (dip_view_is_server(row))
 		json_object_del(row, "vm");
@@ -178,13 +195,13 @@ static bool lists_a_server(const json_t *endpoints)
 	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @BACKEND=dip <BACKEND-PORT=port <WEIGHT ?ROLE HOST " vm \
 	" DRAINED=drained_since ~HEALTH=health_text"
 
-static void print_dips(const json_t *endpoints)
+static void print_dips(const json_t *endpoints, const json_t *traffic)
 {
 	struct table *t = table_create(lists_a_server(endpoints) ? DIP_TITLES("?VM") : DIP_TITLES("VM"));
 	for (size_t i = 0; i < json_array_size(endpoints); i++) {
 		const json_t *dips = json_object_get(json_array_get(endpoints, i), "dips");
 		for (size_t k = 0; k < json_array_size(dips); k++)
-			add_dip(t, json_array_get(endpoints, i), json_array_get(dips, k));
+			add_dip(t, traffic, json_array_get(endpoints, i), json_array_get(dips, k));
 	}
 	putchar('\n');
 	table_print(t, stdout);
@@ -334,7 +351,7 @@ void vip_view_print(const json_t *status)
 	if (json_given(status, "vm") != nullptr)
 		print_vm(document, json_object_get(status, "vm"));
 	if (json_array_size(endpoints) > 0) {
-		print_dips(endpoints);
+		print_dips(endpoints, json_object_get(status, "traffic"));
 		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN",
 		                collect_endpoint_rows(endpoints, "probe"));
 		print_down(endpoints, status);
