@@ -13,7 +13,7 @@ from api.case import ApiTest
 from api.client import Answer
 from api.test_site import serve_https
 from classes import elects, long_tier
-from harness import document, endpoint, eventually
+from harness import dip, document, endpoint, eventually
 
 STALE = {"Cache-Control": "max-stale=60"}
 
@@ -191,6 +191,17 @@ class Sharing(GatewayTest):
         with self.viewer.stream("/v1/events", after=10 ** 9) as ahead:
             self.assertEqual(next(ahead).event, "gap")
         eventually(lambda: self.metric("streams") == 0, "the gateway notices that the readers have left")
+
+    def test_a_vms_name_selects_the_events_of_its_address_in_a_stream_and_in_a_list(self):
+        with self.operator.stream("/v1/events", object="vm1-1") as stream:
+            start = next(stream).id
+            self.lab.apply(document(self.vip, endpoint(["vm1-1", "vm1-2", "vm2-1"])))
+            for vm in ("vm1-2", "vm1-1"):
+                self.lab.anantactl("dip", "drain", dip(vm))
+                self.addCleanup(self.lab.anantactl, "dip", "undrain", dip(vm))
+            events = until(stream, dip("vm1-1"))
+        self.assertEqual([event["what"] for event in events], ["dip-drained"])
+        self.assertEqual(self.operator.get("/v1/events", object="vm1-1", after=start, limit=1)["items"], events)
 
 
 class Faults(GatewayTest):

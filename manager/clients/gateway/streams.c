@@ -99,7 +99,7 @@ static void on_first_page(struct call *c)
 		answer_no_memory(x);
 	} else {
 		*s = (struct stream){ .exchange = x, .sight = x->caller->sight, .seq = json_get_number(x->args, "after") };
-		json_object_update_existing(x->args, c->filter);
+		json_object_update(x->args, c->filter);
 		x->stream = s;
 		LIST_INSERT_HEAD(&g->streams, s, link);
 		g->counters.streams++;

@@ -8,9 +8,14 @@
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/api/events/events.h"
+#include "manager/clients/api/names/name_lookup.h"
+#include "manager/clients/api/names/vm_lookup.h"
+
+enum { NAMED_ADDRESSES_MAX = 64 }; // names of VMs need not be unique
 
 struct event_filter {
 	const char *object; // NULL: any
+	const json_t *addresses; // of the VM or server that `object` names; may be NULL
 	char vip[MEMBER_TEXT_BYTES]; // "": any
 	uint64_t since_ms;
 };
@@ -35,7 +40,8 @@ static bool has_words(const char *text, const char *words)
 
 static struct event_filter read_filter(const json_t *args)
 {
-	struct event_filter f = { .object = json_string_value(json_object_get(args, "object")) };
+	struct event_filter f = { .object = json_string_value(json_object_get(args, "object")),
+		                      .addresses = json_object_get(args, "object_addresses") };
 	const struct ip_addr vip = json_get_addr(args, "vip");
 	if (!ip_addr_is_unspecified(&vip))
 		ip_addr_format(&vip, f.vip);
@@ -44,10 +50,38 @@ static struct event_filter read_filter(const json_t *args)
 	return f;
 }
 
+// Events name a VM or a backend by its address. So if `object` is such a name, this adds its addresses to the arguments,
+// where a stream finds them, too.
+static int add_object_addresses(struct api_call *call, json_t *args)
+{
+	const char *name = json_get_text(args, "object");
+	if (!name_lookup_applies(NAME_BACKEND, name))
+		return 0;
+	TRY(vm_lookup_fetch(call->client, name, &call->state, &call->err));
+	json_t *addresses = json_array();
+	for (uint32_t i = 0; i < store_n_addresses(&call->state); i++) {
+		const struct dip_info *dip = store_address(&call->state, i);
+		if (vm_lookup_matches((struct vm_scope){ .state = &call->state }, name, dip))
+			json_array_append_new(addresses, json_from_addr(&dip->dip));
+	}
+	json_object_set_new(args, "object_addresses", addresses);
+	if (json_array_size(addresses) > NAMED_ADDRESSES_MAX)
+		return api_refuse(call, "object: %zu addresses have this name; add the tenant, as in NAME@TENANT",
+		                  json_array_size(addresses));
+	return 0;
+}
+
+static bool has_object(const struct event_filter *f, const char *object)
+{
+	for (size_t i = 0; i < json_array_size(f->addresses); i++)
+		if (has_words(object, json_string_value(json_array_get(f->addresses, i))))
+			return true;
+	return f->object == nullptr || has_words(object, f->object);
+}
+
 static bool is_about(const struct event_filter *f, const char *object, const char *cause)
 {
-	return (f->object == nullptr || has_words(object, f->object)) &&
-	       (f->vip[0] == '\0' || has_words(object, f->vip) || has_words(cause, f->vip));
+	return has_object(f, object) && (f->vip[0] == '\0' || has_words(object, f->vip) || has_words(cause, f->vip));
 }
 
 bool events_match(const json_t *event, const json_t *args)
@@ -96,6 +130,7 @@ static json_t *make_page(const struct message *reply, const json_t *args)
 
 static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 {
+	TRY(add_object_addresses(call, args));
 	struct event_filter filter = read_filter(args);
 	const char *since = json_string_value(json_object_get(args, "since"));
 	const char *cursor = json_get_text(args, "cursor");
@@ -141,7 +176,7 @@ static const struct operation operations[] = {
 		  ARG("after", ARG_NUMBER, IN_QUERY, "Only events after this `seq`."),
 		  ARG("since", ARG_TEXT, IN_QUERY, "Only events since this time, or of the last `90s`, `15m`, `2h` or `7d`."),
 		  ARG("vip", ARG_ADDRESS, IN_QUERY, "Only events whose object or cause names this VIP."),
-		  ARG("object", ARG_TEXT, IN_QUERY, "Only events whose object contains these whole words."),
+		  ARG("object", ARG_TEXT, IN_QUERY, "Only events whose object contains these whole words, or is this VM."),
 		  ARG("tail", ARG_NUMBER, IN_QUERY, "Only this many of the newest events that match."), ARGS_PAGE),
 	  .result = "EventPage", .is_shared = true, .is_stream = true, .run = list_events },
 	{ 0 },

@@ -100,7 +100,7 @@ const struct command event_commands[] = {
 	          FLAG("--follow", "also print new events, within half a second and across changes of leader. Short: -f",
 	               .letter = 'f'),
 	          OPTION("--object", "TEXT", VALUE_PLACE,
-	                 "only events whose object has these words, such as mux1 or \"203.0.113.10 tcp 80\""),
+	                 "only events whose object is this VM or has these words, such as mux1 or \"203.0.113.10 tcp 80\""),
 	          OPTION("--since", "TIME", VALUE_TEXT, "start at this time, such as 15m or 2026-12-20T10:00Z"),
 	          OPTION("--tail", "N", VALUE_NUMBER, "only the last N events")) },
 	{ 0 },
