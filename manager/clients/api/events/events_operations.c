@@ -50,8 +50,8 @@ static struct event_filter read_filter(const json_t *args)
 	return f;
 }
 
-// Events name a VM or a backend by its address. So if `object` is such a name, this adds its addresses to the arguments,
-// where a stream finds them, too.
+// Events name a VM or a backend by its address. So if `object` is such a name, this adds its addresses to the
+// arguments, where a stream finds them, too.
 static int add_object_addresses(struct api_call *call, json_t *args)
 {
 	const char *name = json_get_text(args, "object");

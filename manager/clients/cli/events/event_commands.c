@@ -37,7 +37,7 @@ static void follow(struct cli *cli, json_t *args, const json_t *first_page)
 		const bool was_denied = call.err.code == ERR_DENIED;
 		json_t *page;
 		clock_sleep(POLL_MS);
-		if (cli_try(cli, "events.list", json_incref(args), &call, &page) != STATUS_DONE || page == NULL) {
+		if (cli_try(cli, "events.list", json_copy(args), &call, &page) != STATUS_DONE || page == NULL) {
 			if (call.err.code == ERR_DENIED && !was_denied)
 				cli_complain("events: %s", call.err.text);
 			continue;
@@ -75,7 +75,7 @@ static enum status show_events(struct cli *cli, const char *operand)
 	json_t *page = NULL;
 	enum status status = fix_span(cli->options, args);
 	if (status == STATUS_DONE)
-		status = cli_call(cli, "events.list", json_incref(args), &page);
+		status = cli_call(cli, "events.list", json_copy(args), &page);
 	if (status == STATUS_DONE && !cli_warn_of_uncertain_time(page))
 		(void)cli_warn_of_uncertain_time(json_object_get(page, "items"));
 	if (status == STATUS_DONE && cli->options->is_json && !has_to_follow) {
