@@ -47,9 +47,9 @@ static __always_inline bool take_opening(void)
 	struct cache_control *control = find_control_block();
 	if (control == nullptr)
 		return false;
-	if (control->n_openings_left <= 0)
+	if (control->n_spare_openings <= 0)
 		return is_agent_away();
-	ATOMIC_ADD(&control->n_openings_left, -1);
+	ATOMIC_ADD(&control->n_spare_openings, -1);
 	return true;
 }
 

@@ -393,7 +393,7 @@ struct cache_control {
 	uint64_t boottime_offset_ns;
 	// The TCP connections that an agent's filters may still open. CPUs that race for the last one make it negative.
 	// Each opening writes it, so it has its own cache line.
-	alignas(64) int64_t n_openings_left;
+	alignas(64) int64_t n_spare_openings;
 };
 
 // A new agent sends this frame to the filters of its predecessor. They stop opening flows, fill in a report, and

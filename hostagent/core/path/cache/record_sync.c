@@ -337,14 +337,14 @@ static uint32_t read_some(struct agent *a, uint32_t at, uint32_t n_most, bool is
 // the entry of a connection whose record was evicted before the worker read it.
 void record_sync_grant_openings(struct agent *a)
 {
-	int64_t *n_left = &flow_cache_control_block(a->cache)->n_openings_left;
-	const int64_t n_unused = __atomic_load_n(n_left, __ATOMIC_RELAXED);
+	int64_t *n_spare = &flow_cache_control_block(a->cache)->n_spare_openings;
+	const int64_t n_unused = __atomic_load_n(n_spare, __ATOMIC_RELAXED);
 	const uint32_t n_opened = (uint32_t)(a->news.n_granted - n_unused);
 	const uint32_t n_recent = a->news.n_opened_before + n_opened;
 	const int64_t n_unread = a->room.n_set_aside > n_unused ? a->room.n_set_aside - n_unused : 0;
 	a->news.n_granted = agent_flows_set_aside(a, n_unread < n_recent ? (uint32_t)n_unread : n_recent);
 	a->news.n_opened_before = n_opened;
-	__atomic_fetch_add(n_left, a->news.n_granted - n_unused, __ATOMIC_RELAXED);
+	__atomic_fetch_add(n_spare, a->news.n_granted - n_unused, __ATOMIC_RELAXED);
 }
 
 void record_sync_poll(struct agent *a)

@@ -10,8 +10,8 @@
 //                                                 flows goes, as above. Otherwise the new one is refused
 //   only the reserve is left (reserve.h)          the table counts as full for a DIP that has its part of the reserve
 //
-// A TCP handshake that is under way gives way only to a flood. Its VM may have accepted the connection, which would then
-// hang for lack of room. For the same reason, the filters open only connections for which entries are set aside.
+// A TCP handshake that is under way gives way only to a flood. Its VM may have accepted the connection, which would
+// then hang for lack of room. For the same reason, the filters open only connections for which entries are set aside.
 //
 // An endpoint is *large* if it has a 16th of its DIP's flows, or its even share of them. Its datagram flows can go at
 // any age, since the client's next datagram begins the flow again. So a DNS server works at any rate.
