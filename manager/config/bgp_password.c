@@ -13,17 +13,23 @@
 
 constexpr size_t FILE_BYTES = 4096;
 
-int bgp_password_read_file(const char *path, char ret_password[BGP_PASSWORD_BYTES], struct error *err)
+// Reads a password, without any characters of `padding` at the end of its file.
+static int read_trimmed(const char *path, const char *padding, char ret_password[BGP_PASSWORD_BYTES], struct error *err)
 {
 	SCOPED_MEMORY char *text = nullptr;
 	size_t n;
 	if (input_file_read_text(path, FILE_BYTES, &text, &n, err) != 0)
 		return err->code = ERR_INVALID;
-	while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
+	while (n > 0 && strchr(padding, text[n - 1]) != nullptr)
 		text[--n] = '\0';
 	if (bgp_password_is_valid(text) && text_copy(ret_password, BGP_PASSWORD_BYTES, text))
 		return 0;
 	return error_set(err, ERR_INVALID, "must be " BGP_PASSWORD_RULE);
+}
+
+int bgp_password_read_file(const char *path, char ret_password[BGP_PASSWORD_BYTES], struct error *err)
+{
+	return read_trimmed(path, " \t\r\n", ret_password, err);
 }
 
 int bgp_password_read(const char *dir, char ret_password[BGP_PASSWORD_BYTES], struct error *err)
@@ -31,7 +37,7 @@ int bgp_password_read(const char *dir, char ret_password[BGP_PASSWORD_BYTES], st
 	char path[PATH_MAX];
 	text_format(path, sizeof path, "%s/" BGP_PASSWORD_FILE, dir);
 	ret_password[0] = '\0';
-	if ((access(path, F_OK) != 0 && errno == ENOENT) || bgp_password_read_file(path, ret_password, err) == 0)
+	if ((access(path, F_OK) != 0 && errno == ENOENT) || read_trimmed(path, "\r\n", ret_password, err) == 0)
 		return 0;
 	return error_prefix(err, "the BGP password in %s: ", dir);
 }

@@ -6,7 +6,8 @@
 
 #define BGP_PASSWORD_FILE "bgp-password"
 
-// Reads a file with one line, or standard input for "-". The message of ERR_INVALID never quotes the password.
+// Reads a user's file with one line, or standard input for "-", and ignores white space at its end. The message of
+// ERR_INVALID never quotes the password.
 NODISCARD int bgp_password_read_file(const char *path, char ret_password[BGP_PASSWORD_BYTES], struct error *err);
 
 // Reads BGP_PASSWORD_FILE in `dir`. Without that file, the password is "".

@@ -189,6 +189,7 @@ START_TEST(documents_take_the_same_spellings)
 	CHECK_RUN("ctl pool set public announce.communities-=no-export", 0, "- announce[bgp].communities[65535:65281]");
 	CHECK_RUN("ctl pool set public --peers 10.0.0.311", 2, "anantactl: announce[0].peers: ", "\"10.0.0.311\" is not");
 	CHECK_RUN("echo 'two words' | ctl " ROUTER " --password-file -", 0, "password \"two words\";");
+	CHECK_RUN("printf 'padded \\r\\n  \\n' | ctl " ROUTER " --password-file -", 0, "password \"padded\";");
 	CHECK_RUN("ctl $(echo " ROUTER " | sed s/bird/frr/) --password 'two words'", 2,
 	          "FRR takes no password with a space");
 	cluster_end(&cluster);
