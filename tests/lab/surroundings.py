@@ -278,42 +278,34 @@ def as_is(site):
         site.serve(service, server, service.vips)
 
 
-def members(site):
-    """The backends are VMs in a private network, one on each server."""
-    service, guests = site.add_service(of_vip={"in": "prod"}), {}
+def serve_from_vms(site, service, interface, prefixes, gateway, options):
+    """Gives each server a VM as the service's backend. Its addresses are the prefixes with the server's number, and `options` end with their option."""
+    guests = {}
     site.configure("agent", lambda config: config.update(proxy_arp=True))
-    site.lab.anantactl("network", "create", "prod", "--tenant", "default", "--subnet", "172.20.0.0/24,fd12::/64")
     for server in SERVERS:
-        service.dips[server] = f"172.20.0.1{server[-1]}", f"fd12::1{server[-1]}"
-        guests[server] = site.add_guest(server, "vm1", service.dips[server], ("172.20.0.1", topology.VM_GATEWAY6))
+        service.dips[server] = tuple(prefix + server[-1] for prefix in prefixes)
+        guests[server] = site.add_guest(server, interface, service.dips[server], (gateway, topology.VM_GATEWAY6))
         site.serve(service, server, service.dips[server], guests[server])
 
     def start_vms():
         for server, enter in guests.items():
             mac = json.loads(site.lab.exec(server, *enter, "ip", "-json", "link", "show", "eth0").stdout)[0]["address"]
             for address in service.dips[server]:
-                site.lab.anantactl("vm", "start", f"vm{server[-1]}", server, "--network", "prod", "--address", address, "--interface", "vm1", "--mac", mac)
+                site.lab.anantactl("vm", "start", f"{interface}-{server[-1]}", server, *options, address, "--interface", interface, "--mac", mac)
 
     site.when_started.append(start_vms)
 
 
+def members(site):
+    """The backends are VMs in a private network, one on each server."""
+    site.lab.anantactl("network", "create", "prod", "--tenant", "default", "--subnet", "172.20.0.0/24,fd12::/64")
+    serve_from_vms(site, site.add_service(of_vip={"in": "prod"}), "vm1", ("172.20.0.1", "fd12::1"), "172.20.0.1", ("--network", "prod", "--address"))
+
+
 def closed_vms(site):
     """The backends are a tenant's VMs without a security group, and the operator blocks connections from VMs to the services' ports."""
-    service, guests = site.add_service(), {}
-    site.configure("agent", lambda config: config.update(proxy_arp=True))
     site.lab.anantactl("settings", "set", "walls.blocked+=" + json.dumps({"protocol": "tcp", "ports": f"{PORTS[0]}-{PORTS[-1]}"}))
-    for server in SERVERS:
-        service.dips[server] = f"10.0.0.22{server[-1]}", f"{topology.FABRIC6}::22{server[-1]}"
-        guests[server] = site.add_guest(server, "vm2", service.dips[server], ("10.0.0.1", topology.VM_GATEWAY6))
-        site.serve(service, server, service.dips[server], guests[server])
-
-    def attach_vms():
-        for server, enter in guests.items():
-            mac = json.loads(site.lab.exec(server, *enter, "ip", "-json", "link", "show", "eth0").stdout)[0]["address"]
-            for address in service.dips[server]:
-                site.lab.anantactl("vm", "start", f"closed{server[-1]}", server, "--tenant", "default", "--dip", address, "--interface", "vm2", "--mac", mac)
-
-    site.when_started.append(attach_vms)
+    serve_from_vms(site, site.add_service(), "vm2", ("10.0.0.22", f"{topology.FABRIC6}::22"), "10.0.0.1", ("--tenant", "default", "--dip"))
 
 
 def no_cache(site):
