@@ -391,9 +391,9 @@ struct cache_control {
 	// In a time namespace, the program's clocks are ahead of the filters' by these amounts, modulo 2^64.
 	uint64_t monotonic_offset_ns;
 	uint64_t boottime_offset_ns;
+	uint64_t padding[7]; // each opening writes the next field, so that must share no cache line with those above
 	// The TCP connections that an agent's filters may still open. CPUs that race for the last one make it negative.
-	// Each opening writes it, so it has its own cache line.
-	alignas(64) int64_t n_spare_openings;
+	int64_t n_spare_openings;
 };
 
 // A new agent sends this frame to the filters of its predecessor. They stop opening flows, fill in a report, and
