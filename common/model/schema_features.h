@@ -26,7 +26,10 @@ enum feature_gate {
 	  "`walls.blocked`, its exemptions, and `walls.other_addresses=closed`", \
 	  "walls: all programs must support blocked services and the nodes' other addresses") \
 	X(OTHER_ADDRESSES, SCHEMA_EXPLICIT, 0, RAISES, "`walls.other_addresses`", \
-	  "walls.other_addresses: all managers must support it")
+	  "walls.other_addresses: all managers must support it") \
+	X(CONNECTION_RULES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
+	  "`affinity_timeout_s`, `max_connections`, `max_client_connections` and `after_drain`", \
+	  "endpoints: all programs must support affinity timeouts, connection limits and `after_drain`")
 
 #define FEATURE_ID(id, ...) FEATURE_##id,
 enum feature {

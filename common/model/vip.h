@@ -98,6 +98,9 @@ struct endpoint {
 	uint16_t min_backends; // see endpoint_needs_backups; 0: 1
 	uint32_t slow_start_s; // in which a DIP that joins others comes to its full weight; 0: at once
 	enum affinity affinity; // as operators want it; what holds, the generations say (history.h)
+	uint32_t affinity_timeout_s; // how long a backend keeps a client that has no open connection; 0: not at all
+	uint32_t max_connections; // the open connections of each backend; 0: no limit
+	uint32_t max_client_connections; // the open connections of one client address at each backend; 0: no limit
 	struct probe probe;
 	uint32_t n_dips;
 	struct endpoint_dip *dips;
@@ -205,6 +208,7 @@ struct vip_config {
 	uint8_t announce; // enum announce; store_is_on_segment says what holds
 	bool stays_at_holder; // a mux gives new connections to the backends on its own server, as long as one is usable
 	bool closes_on_failover; // agents end the connections of a backend that has become unhealthy or passive
+	bool closes_after_drain; // agents end the connections that a drained or removed backend still has after drain_s
 	bool calls_itself_as_vip; // a server that reaches itself through the VIP sees the VIP as the client's address
 	bool assigns_address; // the agent of an active server of an as_is endpoint puts the VIP on an interface
 	bool avoids_fastpath; // its connections go through muxes, also inside the data centre

@@ -4,6 +4,16 @@
 	[FEATURE_##id] = { schema, node_schema, FEATURE_##gate, name, refusal },
 const struct feature_row features[N_FEATURES] = { [FEATURE_NONE] = { .schema = SCHEMA_OLDEST }, FEATURES(ROW) };
 
+static bool has_connection_rules(const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		if (e->affinity_timeout_s != 0 || e->max_connections != 0 || e->max_client_connections != 0)
+			return true;
+	}
+	return vip->closes_after_drain;
+}
+
 bool feature_is_used(enum feature f, const struct change *c)
 {
 	// The previous release cannot even read the deletion of an object of a new kind.
@@ -15,6 +25,8 @@ bool feature_is_used(enum feature f, const struct change *c)
 		return dip_policy_is_closed(c->policy);
 	if (f == FEATURE_CLOSED_VMS)
 		return c->key.kind == OBJECT_VIP && c->vip->vm.n_open > 0;
+	if (f == FEATURE_CONNECTION_RULES)
+		return c->key.kind == OBJECT_VIP && has_connection_rules(c->vip);
 	if (c->key.kind == OBJECT_QUOTA)
 		return f == FEATURE_OPERATOR_RULES && c->quota.n_exempt > 0;
 	if (c->key.kind != OBJECT_SETTINGS)
