@@ -56,6 +56,8 @@ struct vip_arrivals {
 	bool is_testing; // the first probes of the VIP's route or of its DIPs have no outcome yet
 	bool counts_punts; // the node has a shared uplink. A host sets these two as well
 	struct punt_counts punts;
+	uint32_t n_mac_servers; // the servers to which the mux forwards the VIP's packets by MAC address
+	uint32_t n_unanswered_servers; // those that get tunnels, because they answer no probe without one
 };
 
 // Sent as soon as overload is noticed, repeatedly while it lasts, and once when it is over.

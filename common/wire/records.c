@@ -649,14 +649,23 @@ ROWS(node_name) = { { ROLE(node_name) }, { TEXT(node_name, name) } };
 RECORD_OF(node_name, "a node");
 
 ROWS(vip_arrivals) = {
-	{ FLAG(vip_arrivals, is_known) },        { FLAG(vip_arrivals, has_more_unused) },
-	{ NUMBER(vip_arrivals, counted_s) },     { ADDR_OR_NONE(vip_arrivals, vip) },
-	{ NUMBER(vip_arrivals, n_packets) },     { NUMBER(vip_arrivals, n_over_limits) },
-	{ NUMBER(vip_arrivals, limited_ago_s) }, { NUMBER(vip_arrivals, n_denied) },
-	{ FLAG(vip_arrivals, is_on_segment) },   { FLAG(vip_arrivals, is_held) },
-	{ FLAG(vip_arrivals, is_probing) },      { FLAG(vip_arrivals, is_undelivered) },
-	{ FLAG(vip_arrivals, counts_punts) },    { OWN(counts, "punts", vip_arrivals, punts.packets) },
+	{ FLAG(vip_arrivals, is_known) },
+	{ FLAG(vip_arrivals, has_more_unused) },
+	{ NUMBER(vip_arrivals, counted_s) },
+	{ ADDR_OR_NONE(vip_arrivals, vip) },
+	{ NUMBER(vip_arrivals, n_packets) },
+	{ NUMBER(vip_arrivals, n_over_limits) },
+	{ NUMBER(vip_arrivals, limited_ago_s) },
+	{ NUMBER(vip_arrivals, n_denied) },
+	{ FLAG(vip_arrivals, is_on_segment) },
+	{ FLAG(vip_arrivals, is_held) },
+	{ FLAG(vip_arrivals, is_probing) },
+	{ FLAG(vip_arrivals, is_undelivered) },
+	{ FLAG(vip_arrivals, counts_punts) },
+	{ OWN(counts, "punts", vip_arrivals, punts.packets) },
 	{ FLAG(vip_arrivals, is_testing) },
+	{ NUMBER(vip_arrivals, n_mac_servers) },
+	{ NUMBER(vip_arrivals, n_unanswered_servers) },
 };
 RECORD_OF(vip_arrivals, "a mux's arrivals");
 

@@ -103,6 +103,7 @@ static bool is_configured(const struct source_switch *s)
 	want.knows_stand_ins = told->knows_stand_ins; // no part of the mux's configuration
 	want.guards_private_vips = told->guards_private_vips;
 	want.segment_mac = told->segment_mac;
+	want.forwarding_mac = told->forwarding_mac;
 	want.n_other_addresses = told->n_other_addresses;
 	memcpy(want.other_addresses, told->other_addresses, sizeof want.other_addresses);
 	return node_info_equal(told, &want);

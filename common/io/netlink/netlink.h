@@ -80,6 +80,8 @@ NODISCARD int netlink_create_tun(struct netlink *nl, const char *name, int *ret_
 NODISCARD int netlink_add_veth(struct netlink *nl, const char *name, const char *peer, struct error *err);
 NODISCARD int netlink_remove_link(struct netlink *nl, uint32_t link_index, struct error *err);
 
+// The priority of the tc filter that runs first. UINT32_MAX: there is none. 0: the kernel does not say.
+uint32_t netlink_first_filter(struct netlink *nl, uint32_t link_index, bool is_egress);
 // The priority of the tc filter that runs last. 0: there is none. UINT32_MAX: the kernel does not say.
 uint32_t netlink_last_filter(struct netlink *nl, uint32_t link_index, bool is_egress);
 

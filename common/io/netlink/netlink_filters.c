@@ -37,22 +37,38 @@ static void change_clsact(struct netlink *nl, uint32_t link_index, uint16_t type
 	(void)netlink_transact(nl, nlh, nullptr, nullptr);
 }
 
+struct priorities {
+	uint32_t first;
+	uint32_t last;
+};
+
 static int note_priority(const struct nlmsghdr *nlh, void *data)
 {
-	uint32_t *last = data;
+	struct priorities *seen = data;
 	const uint32_t priority = ((const struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_info >> 16;
-	*last = priority > *last ? priority : *last;
+	seen->first = priority < seen->first ? priority : seen->first;
+	seen->last = priority > seen->last ? priority : seen->last;
 	return MNL_CB_OK;
+}
+
+static struct priorities read_priorities(struct netlink *nl, uint32_t link_index, bool is_egress)
+{
+	char buf[NETLINK_REQUEST_BYTES];
+	struct priorities seen = { .first = UINT32_MAX };
+	struct nlmsghdr *nlh = begin_tc(nl, buf, RTM_GETTFILTER, NLM_F_DUMP, link_index);
+	((struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_parent =
+		TC_H_MAKE(TC_H_CLSACT, is_egress ? TC_H_MIN_EGRESS : TC_H_MIN_INGRESS);
+	return netlink_transact(nl, nlh, note_priority, &seen) == 0 ? seen : (struct priorities){ .last = UINT32_MAX };
+}
+
+uint32_t netlink_first_filter(struct netlink *nl, uint32_t link_index, bool is_egress)
+{
+	return read_priorities(nl, link_index, is_egress).first;
 }
 
 uint32_t netlink_last_filter(struct netlink *nl, uint32_t link_index, bool is_egress)
 {
-	char buf[NETLINK_REQUEST_BYTES];
-	uint32_t last = 0;
-	struct nlmsghdr *nlh = begin_tc(nl, buf, RTM_GETTFILTER, NLM_F_DUMP, link_index);
-	((struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_parent =
-		TC_H_MAKE(TC_H_CLSACT, is_egress ? TC_H_MIN_EGRESS : TC_H_MIN_INGRESS);
-	return netlink_transact(nl, nlh, note_priority, &last) == 0 ? last : UINT32_MAX;
+	return read_priorities(nl, link_index, is_egress).last;
 }
 
 void netlink_remove_empty_clsact(struct netlink *nl, uint32_t link_index)

@@ -69,6 +69,8 @@ static int on_link_attr(const struct nlattr *attr, void *data)
 		link->mtu = mnl_attr_get_u32(attr);
 	if (mnl_attr_get_type(attr) == IFLA_MAX_MTU && is_u32)
 		link->mtu_max = mnl_attr_get_u32(attr);
+	if (mnl_attr_get_type(attr) == IFLA_PROMISCUITY && is_u32)
+		link->is_promiscuous = mnl_attr_get_u32(attr) != 0;
 	if (mnl_attr_get_type(attr) == IFLA_MASTER && is_u32)
 		link->master_index = mnl_attr_get_u32(attr);
 	if (mnl_attr_get_type(attr) == IFLA_ADDRESS && mnl_attr_get_payload_len(attr) == sizeof link->mac)

@@ -32,6 +32,7 @@ struct netlink_link {
 	bool is_bridge;
 	bool is_veth;
 	bool is_tun; // or a tap
+	bool is_promiscuous; // also at the request of a socket, which IFF_PROMISC does not show
 	bool is_up; // by configuration (IFF_UP)
 	bool has_carrier; // IFF_RUNNING
 };

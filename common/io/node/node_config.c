@@ -377,6 +377,10 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 		json_reader_fail(&uplink, "cache_entries", "applies only to an uplink with \"shared\": true, or with \"xdp\"");
 	if (c->uplink_xdp && cache_entries == 0)
 		json_reader_fail(&uplink, "xdp", "needs the flow cache, so \"cache_entries\" must not be 0");
+	c->uplink_mac_forwarding = c->uplink_is_shared;
+	json_reader_bool_or(&uplink, "mac_forwarding", &c->uplink_mac_forwarding);
+	if (c->uplink_mac_forwarding && !c->uplink_is_shared)
+		json_reader_fail(&uplink, "mac_forwarding", "applies only to an uplink with \"shared\": true");
 	if (c->uplink_is_shared)
 		check_shared(c, &uplink);
 	else if (c->uplink_xdp)
@@ -576,6 +580,7 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	config.subscribe.node.guards_private_vips = role == ROLE_MUX;
 	config.subscribe.sends_max_ttl = role == ROLE_MUX && c->uplink_is_shared && c->n_encap_sources == 0;
 	config.subscribe.node.segment_mac = c->segment_mac;
+	config.subscribe.node.forwarding_mac = c->forwarding_mac;
 	other_addresses_read(c->tap, &config.subscribe.node);
 	const enum identity_role identity = role == ROLE_MUX ? IDENTITY_MUX : IDENTITY_AGENT;
 	has_work |= has_joined; // `join` may need the tap to get the first certificate

@@ -65,8 +65,10 @@ struct node_config {
 		*shared_port; // the veth that stands for a shared uplink, once shared_uplink_create has made it; else NULL
 	uint32_t uplink_cache_entries; // of a shared uplink's flow cache; 0: it has none
 	bool uplink_xdp; // a mux runs that cache in the driver, if it can (common/bpf/loader/xdp.h)
+	bool uplink_mac_forwarding; // packets between muxes and servers on one segment need no tunnel
 	uint8_t shared_mac[6]; // of the machine's interface, likewise
 	uint64_t segment_mac; // as in struct node_info, likewise
+	uint64_t forwarding_mac; // likewise
 	bool routes_by_bgp; // of an agent: the packets of its VMs may pass a router
 	uint32_t shared_mtu;
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given

@@ -9,10 +9,11 @@
 	X(rx_bytes, COUNTER, "Bytes of the frames received from the uplink.") \
 	X(tx_packets, COUNTER, "Frames sent to the uplink.") \
 	X(tx_bytes, COUNTER, "Bytes of the frames sent to the uplink.") \
-	X(forwarded_packets, COUNTER, "Packets encapsulated to a backend.") \
-	X(forwarded_bytes, COUNTER, "Bytes of the packets encapsulated to a backend, with the outer header.") \
+	X(forwarded_packets, COUNTER, "Packets forwarded to a backend.") \
+	X(forwarded_bytes, COUNTER, "Bytes of the packets forwarded to a backend, with any outer header.") \
 	X(burst_packets, COUNTER, "Forwarded packets that took the vectorised path. Packets that arrive alone do not.") \
 	X(cached_packets, COUNTER, "Forwarded packets that the kernel carried by the flow cache of a shared uplink.") \
+	X(mac_forwarded_packets, COUNTER, "Cached packets that went to a server on the same segment without a tunnel.") \
 	X(cache_denied, COUNTER, "Packets that the kernel dropped by an access list in the flow cache.") \
 	X(cache_limited, COUNTER, "Packets that the kernel dropped above a limit or a fair share.") \
 	X(cache_refused, COUNTER, "Excess pings and packets to closed ports that the kernel dropped.") \

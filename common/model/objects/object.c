@@ -82,6 +82,7 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_FLAG, AT(node_info, guards_private_vips) },
 	{ .type = FIELD_FLAG, AT(node_info, sends_max_ttl) },
 	{ NUMBER(node_info, segment_mac) },
+	{ NUMBER(node_info, forwarding_mac), .feature = FEATURE_IGNORABLE },
 	{ NUMBER(node_info, unproven_family) },
 	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },
 	{ .type = FIELD_FLAG, AT(node_info, is_revoked) },

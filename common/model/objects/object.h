@@ -108,6 +108,8 @@ struct node_info { // a mux, or a host with its agent
 	uint8_t drain; // of a host: enum host_drain; only operators set it
 	uint64_t drained_since_ms; // the managers' own
 	uint64_t segment_mac; // the source of all frames that it sends for members, as a number; 0: that may vary
+	uint64_t
+		forwarding_mac; // likewise for MAC forwarding (docs/internals/mac-forwarding.md); 0: the node takes no part
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
 	struct outside outside; // of a host; only operators set it
