@@ -4,6 +4,7 @@
 // do not add up, and even Linux 5.10 checks each of them only once.
 #pragma once
 
+#include "common/bpf/cache/mac_layout.h"
 #include "common/bpf/lib/border.h"
 #include "common/bpf/lib/clients.h"
 #include "hostagent/bpf/serve.h"
@@ -37,7 +38,7 @@ static __always_inline bool is_mux(const struct shared_addr *aligned, __u32 ttl)
 	struct known_mux *known = bpf_map_lookup_elem(&known_muxes, &at);
 	if (known == nullptr || s == nullptr)
 		return false;
-	struct known_mux now = { { addr[0], addr[1] }, 1ull + s->mux_generation, 0 };
+	struct known_mux now = { { addr[0], addr[1] }, 1ull + s->mux_generation, MAC_PROBE_TTL + 1 };
 	if (known->generation == now.generation && known->addr[0] == now.addr[0] && known->addr[1] == now.addr[1])
 		return ttl >= known->least_ttl;
 	if (!has(&muxes, aligned)) {
@@ -80,11 +81,17 @@ static __always_inline bool may_be_forwarded(void)
 	return head == nullptr || head->forwards_until_ns > coarse_now_ns();
 }
 
-// Removes the outer header, and gives the packet the entry's address as its destination, and these ports.
+// Returns true if a packet that has passed `measure` lies behind an outer header.
+static __always_inline bool is_in_tunnel(const struct packet *p)
+{
+	return p->l4_off != ETH_BYTES + ip_bytes(p);
+}
+
+// Removes any outer header, and gives the packet the entry's address as its destination, and these ports.
 // Returns false if the kernel refuses.
 static __always_inline bool decap(struct __sk_buff *skb, struct packet *p, const struct cache_entry *e, __u32 ports)
 {
-	if (bpf_skb_adjust_room(skb, -(int)ip_bytes(p), BPF_ADJ_ROOM_MAC, TUNNEL_ROOM_FLAGS) != 0)
+	if (is_in_tunnel(p) && bpf_skb_adjust_room(skb, -(int)ip_bytes(p), BPF_ADJ_ROOM_MAC, TUNNEL_ROOM_FLAGS) != 0)
 		return false;
 	p->l4_off = ETH_BYTES + ip_bytes(p);
 	translate_by(skb, p, e->addr, ports, false);
@@ -168,7 +175,13 @@ static __always_inline enum punt_reason decap_later(struct __sk_buff *skb, struc
 }
 
 // Outcomes in addition to the punt reasons. Among those, PUNT_NONE means that the packet can be delivered.
-enum { NO_PLAIN_TUNNEL = PUNT_END, FIRST_PACKET, CARRIED_SPECIAL };
+enum {
+	NOT_FOR_CACHE = PUNT_END,
+	FIRST_PACKET,
+	CARRIED_SPECIAL,
+	MAC_PROBE,
+	EARLY_PROBE, // its port has no entry, so the packets that would follow it could not stay in the kernel
+};
 
 // The result of decap_known, in one word. `record` belongs to FIRST_PACKET.
 union finding {
@@ -182,9 +195,10 @@ union finding {
 
 // Returns true if this is a large frame that must not reach the entry's receiver with the mark of a tunnel.
 // `e` may be NULL.
-static __always_inline bool refuses_large(const struct __sk_buff *skb, const struct cache_entry *e)
+static __always_inline bool refuses_large(const struct __sk_buff *skb, const struct packet *p,
+                                          const struct cache_entry *e)
 {
-	if (skb->gso_size == 0)
+	if (skb->gso_size == 0 || !is_in_tunnel(p))
 		return false;
 	return e != nullptr && e->link != 0 ? (e->traits & CACHE_TAKES_LARGE) == 0 : may_be_forwarded();
 }
@@ -196,7 +210,7 @@ static __always_inline __u32 decap_by_port(struct __sk_buff *skb, struct packet 
 {
 	struct flow f;
 	const struct cache_entry *e = entry_at(place);
-	if (refuses_large(skb, e))
+	if (refuses_large(skb, p, e))
 		return PUNT_LARGE_FRAME;
 	if (e == nullptr)
 		return PUNT_NO_ENTRY;
@@ -221,7 +235,7 @@ static __always_inline __u32 decap_by_port(struct __sk_buff *skb, struct packet 
 static __always_inline __u32 decap_by_flow(struct __sk_buff *skb, struct packet *p, const struct flow_info *info,
                                            struct cache_entry *e)
 {
-	if (refuses_large(skb, e))
+	if (refuses_large(skb, p, e))
 		return PUNT_LARGE_FRAME;
 	const enum punt_reason reason = check_steady(skb, e, info);
 	if (reason != PUNT_NONE)
@@ -311,6 +325,19 @@ SUBPROGRAM int find_serve_place(const struct cache_key *of_flow, const struct sh
 	return find_place(&key, cache_hash(&key, head->seed));
 }
 
+// Carries a packet for this backend by its flow's own entry, or else by its port's. Returns a union finding.
+static __always_inline __u64 take_by_entries(struct __sk_buff *skb, struct packet *p, const struct flow_info *info,
+                                             const struct shared_addr *tunnel_dst)
+{
+	__u32 place = find_flow_place(info);
+	struct cache_entry *e = place != (__u32)NO_PLACE ? entry_at(place) : nullptr;
+	if (e != nullptr && takes_tunnel_to(e, tunnel_dst))
+		return (union finding){ { decap_by_flow(skb, p, info, e), place, 0 } }.word;
+	place = find_serve_place(&info->key, tunnel_dst);
+	const __u32 outcome = decap_by_port(skb, p, info, place);
+	return (union finding){ { outcome, place, p->record } }.word;
+}
+
 // Decapsulates and translates a packet of a known flow. Any other packet stays as it is. Returns a union finding.
 static __always_inline __u64 decap_known(struct __sk_buff *skb, bool is_ip6)
 {
@@ -318,22 +345,16 @@ static __always_inline __u64 decap_known(struct __sk_buff *skb, bool is_ip6)
 	struct flow_info info;
 	union ip_start outer;
 	if (!is_plain_tunnel(skb, is_ip6, &outer, &p))
-		return NO_PLAIN_TUNNEL;
+		return NOT_FOR_CACHE;
 	if (!is_mux(&p.src, is_ip6 ? outer.bytes[7] : outer.bytes[8]))
 		return PUNT_NOT_FROM_MUX;
 	const struct shared_addr tunnel_dst = p.dst;
 	if (!read_inner_flow_info(skb, is_ip6, &p, &info))
-		return NO_PLAIN_TUNNEL;
+		return NOT_FOR_CACHE;
 	const enum punt_reason reason = check_inner(skb, &outer, &p, &info);
 	if (reason != PUNT_NONE)
 		return reason;
-	__u32 place = find_flow_place(&info);
-	struct cache_entry *e = place != (__u32)NO_PLACE ? entry_at(place) : nullptr;
-	if (e != nullptr && takes_tunnel_to(e, &tunnel_dst))
-		return (union finding){ { decap_by_flow(skb, &p, &info, e), place, 0 } }.word;
-	place = find_serve_place(&info.key, &tunnel_dst);
-	const __u32 outcome = decap_by_port(skb, &p, &info, place);
-	return (union finding){ { outcome, place, p.record } }.word;
+	return take_by_entries(skb, &p, &info, &tunnel_dst);
 }
 
 __noinline __u64 decap_known4(struct __sk_buff *skb)

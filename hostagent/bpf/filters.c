@@ -1,39 +1,50 @@
 // The agent's tc filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by
 // name.
 #include "common/bpf/lib/neighbors.h"
+#include "common/bpf/lib/own_traffic.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/bpf/aliases.h"
+#include "hostagent/bpf/by_mac.h"
 #include "hostagent/bpf/echo.h"
 #include "hostagent/bpf/opening.h"
 #include "hostagent/bpf/reports.h"
+#include "hostagent/bpf/steady.h"
 #include "hostagent/bpf/vm_neighbors.h"
 #include "hostagent/bpf/vms.h"
 
 // ---- Towards the machine ----
 
-__noinline int deliver_with_care(struct __sk_buff *skb)
+// Clears the flags of a delivered packet before other software sees it.
+static __always_inline int pass_delivered(struct __sk_buff *skb)
+{
+	skb->tc_index = HANDED_OVER;
+	skb->cb[0] = 0;
+	return NOT_OURS;
+}
+
+__noinline int deliver_with_care(struct __sk_buff *skb, int goes_on)
 {
 	struct packet p;
 	if (!parse_frame(skb, &p))
 		return TC_ACT_SHOT;
-	if (is_link_address(
-			&p.src)) // the worker does not know that the machine is the client, and may have cached the flow
+	// The worker does not know that the machine is the client, and may have cached the flow.
+	if (is_link_address(&p.src))
 		return (int)bpf_redirect(settings.machine_peer, BPF_F_INGRESS);
 	aliases_on_delivered(skb);
 	const struct shared_route *route = routes_lookup(&p.src);
-	if (route == nullptr || route->arrival == 0)
-		return to_machine(skb);
-	return to_arrival(skb, route);
+	if (route != nullptr && route->arrival != 0)
+		return to_arrival(skb, route);
+	return goes_on ? pass_delivered(skb) : to_machine(skb);
 }
 
-// Every packet from the agent enters the machine as a new one, whether the worker or the cache has carried it. So it
-// has none of the tunnel's state in netfilter, and whoever watches the interface sees it.
-static __always_inline int deliver(struct __sk_buff *skb)
+// Delivers a packet to the machine. If it `goes_on`, it continues from the uplink's ingress, where it is now. Otherwise
+// it enters the machine as a new one.
+static __always_inline int deliver(struct __sk_buff *skb, bool goes_on)
 {
 	skb->tc_index = DELIVERED;
 	if (is_filled(SHARED_ROUTES) || alias_table() != nullptr)
-		return deliver_with_care(skb);
-	return to_machine(skb);
+		return deliver_with_care(skb, goes_on);
+	return goes_on ? pass_delivered(skb) : to_machine(skb);
 }
 
 // The machine can have tunnels of its own, even to the same peers. Ours carry a VIP's packet or a mux's probe, or come
@@ -52,41 +63,63 @@ SUBPROGRAM int is_for_agent(struct __sk_buff *skb, const struct packet *p)
 	return agent_takes(&p->src);
 }
 
-// Returns a finding whose outcome is PUNT_NONE or CARRIED_SPECIAL if the cache has done the agent's work. Otherwise the
-// frame is unchanged.
-static __always_inline union finding decap_by_cache(struct __sk_buff *skb)
+// Returns the protocol in the IP header of a frame that the cache may carry, or 0.
+static __always_inline __u8 read_cached_protocol(struct __sk_buff *skb, bool is_ip6)
 {
-	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
 	const __u32 off = is_ip6 ? offsetof(struct ipv6hdr, nexthdr) : offsetof(struct iphdr, protocol);
-	union finding found = { .outcome = NO_PLAIN_TUNNEL };
 	__u8 protocol = 0;
 	if (!has_cache() || skb->pkt_type != PACKET_HOST || (!is_ip6 && !has_type(skb, ETH_P_IP)))
-		return found;
-	if (!LOAD(skb, ETH_BYTES + off, &protocol) || protocol != encap_protocol(is_ip6))
-		return found;
-	found.word = is_ip6 ? decap_known6(skb) : decap_known4(skb);
+		return 0;
+	return LOAD(skb, ETH_BYTES + off, &protocol) ? protocol : 0;
+}
+
+// Returns a finding whose outcome is PUNT_NONE or CARRIED_SPECIAL if the cache has taken a packet out of its tunnel and
+// translated it. Otherwise the frame is unchanged.
+static __always_inline union finding decap_by_cache(struct __sk_buff *skb, bool is_ip6)
+{
+	union finding found = { .word = is_ip6 ? decap_known6(skb) : decap_known4(skb) };
 	if (found.outcome == FIRST_PACKET)
 		found.outcome = decap_first(skb, found.entry_place, found.record);
 	return found;
 }
 
-// Delivers a packet that the cache has taken out of its tunnel.
-static __always_inline int deliver_cached(struct __sk_buff *skb, union finding found)
+static __always_inline bool is_carried(union finding found)
+{
+	return found.outcome == PUNT_NONE || found.outcome == CARRIED_SPECIAL;
+}
+
+static __always_inline void remove_priority_tag(struct __sk_buff *skb)
+{
+	if (skb->vlan_present)
+		bpf_skb_vlan_pop(skb);
+}
+
+// Delivers a translated packet from the uplink's ingress. `second_pass` is the least enum shared_second_pass that
+// concerns it.
+static __always_inline int deliver_to_machine(struct __sk_buff *skb, __u32 second_pass)
+{
+	const struct shared_summary *s = find_summary();
+	remove_priority_tag(skb);
+	return deliver(skb, s != nullptr && s->second_pass < second_pass);
+}
+
+// Delivers a packet that the cache has translated, to a VM or as deliver_to_machine does.
+static __always_inline int deliver_cached(struct __sk_buff *skb, union finding found, __u32 second_pass)
 {
 	const struct cache_entry *e = entry_at(found.entry_place);
-	if (skb->vlan_present) // a priority tag
-		bpf_skb_vlan_pop(skb);
-	if (e != nullptr && e->link != 0)
+	if (e != nullptr && e->link != 0) {
+		remove_priority_tag(skb);
 		return to_vm(skb, e, skb->gso_size != 0 ? WAS_TUNNELED : 0);
+	}
 	if (found.outcome == CARRIED_SPECIAL && !flows_on_delivered(skb, SAME_PERMIT))
 		return TC_ACT_SHOT;
-	return deliver(skb);
+	return deliver_to_machine(skb, second_pass);
 }
 
 // Passes a tunnel to the agent. `outcome` is that of decap_by_cache.
 static __always_inline int punt_tunnel(struct __sk_buff *skb, __u32 outcome)
 {
-	if (outcome != NO_PLAIN_TUNNEL)
+	if (outcome != NOT_FOR_CACHE)
 		stamp_tunnel_punt_seq(skb, outcome);
 	return to_program(skb);
 }
@@ -106,6 +139,17 @@ __noinline int receive_direct(struct __sk_buff *skb)
 	return NOT_OURS;
 }
 
+// Returns the verdict on TCP or UDP to this port of the machine's own address.
+static __always_inline int receive_at_own_port(struct __sk_buff *skb, __u32 port, bool is_ip6)
+{
+	const enum shared_port_use use = port_use_of(port);
+	if (use == SHARED_PORT_UNUSED)
+		return NOT_OURS;
+	if (use == SHARED_PORT_SERVED && (is_ip6 ? follow_steady6(skb) : follow_steady4(skb)))
+		return NOT_OURS;
+	return receive_direct(skb);
+}
+
 enum { MAY_CLASH = -2 }; // in the place of a verdict: receive_direct decides
 
 // Returns the verdict on a frame that the cache has not carried. `outcome` is that of decap_by_cache.
@@ -121,16 +165,8 @@ __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 	if (is_nd(&p))
 		return copy_nd(skb, &p, agent_takes);
 	if (ip_protocol_is_tunnel(p.protocol) && is_own(&p.dst) && is_for_agent(skb, &p))
-		return punt_tunnel(skb, outcome);
+		return is_confirmation(skb, &p) ? TC_ACT_SHOT : punt_tunnel(skb, outcome);
 	return flows_concern(&p) ? MAY_CLASH : NOT_OURS;
-}
-
-// Clears the flags of a delivered packet before other software sees it.
-static __always_inline int pass_delivered(struct __sk_buff *skb)
-{
-	skb->tc_index = HANDED_OVER;
-	skb->cb[0] = 0;
-	return NOT_OURS;
 }
 
 // ---- From the machine ----
@@ -198,32 +234,76 @@ int ananta_ingress(struct __sk_buff *skb)
 		return pass_delivered(skb);
 	if (is_for_others(skb))
 		return NOT_OURS;
-	const union finding found = decap_by_cache(skb);
-	if (found.outcome == PUNT_NONE || found.outcome == CARRIED_SPECIAL)
-		return deliver_cached(skb, found);
-	int verdict = found.outcome == PUNT_NO_ENTRY ? echo_probe(skb) : NOT_OURS;
+	const int port = read_own_port(skb, false);
+	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
+	if (port != NO_PORT && !is_filled(SHARED_NETWORKS))
+		return receive_at_own_port(skb, port, is_ip6);
+	const __u8 protocol = port == NO_PORT ? read_cached_protocol(skb, is_ip6) : 0;
+	union finding found = { .outcome = NOT_FOR_CACHE };
+	int verdict = NOT_OURS;
+	if (protocol == encap_protocol(is_ip6)) {
+		found = decap_by_cache(skb, is_ip6);
+		if (is_carried(found))
+			return deliver_cached(skb, found, SECOND_PASS_TUNNELS);
+		if (found.outcome == PUNT_NO_ENTRY)
+			verdict = echo_probe(skb);
+	} else if (protocol == IPPROTO_TCP && find_sending_mux(TC_FRAME(skb)) != nullptr) {
+		if (is_ip6 ? take_steady6(skb) : take_steady4(skb))
+			return deliver_to_machine(skb, SECOND_PASS_ALL);
+		const union finding by_mac = { .word = is_ip6 ? take_by_mac6(skb) : take_by_mac4(skb) };
+		if (is_carried(by_mac))
+			return deliver_cached(skb, by_mac, SECOND_PASS_ALL);
+		if (by_mac.outcome != NOT_FOR_CACHE)
+			verdict = receive_by_mac(skb, by_mac.outcome);
+	}
 	if (verdict == NOT_OURS)
 		verdict = steer_received(skb, found.outcome);
 	return verdict == MAY_CLASH ? receive_direct(skb) : verdict;
 }
 
+enum shortcut { NO_SHORTCUT, PASSES, NEEDS_ROUTE };
+
+// Decides the usual outgoing frames without parsing them, and translates the steady replies among them.
+static __always_inline enum shortcut try_shortcut(struct __sk_buff *skb, const struct ethernet *e)
+{
+	if (alias_table() != nullptr || mac_equal(e->dst, settings.mac))
+		return NO_SHORTCUT;
+	if (is_sent(skb))
+		return is_data_to_wire(skb, e) ? PASSES : NO_SHORTCUT;
+	const int port = read_own_port(skb, true);
+	if (port != NO_PORT && port_use_of(port) == SHARED_PORT_UNUSED)
+		return PASSES;
+	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
+	if (!mac_equal(e->src, settings.mac) || (!is_ip6 && !has_type(skb, ETH_P_IP)))
+		return NO_SHORTCUT;
+	const enum steady_reply reply = is_ip6 ? send_steady6(skb) : send_steady4(skb);
+	if (reply != STEADY_CARRIED)
+		return reply == STEADY_DIRECT ? PASSES : NO_SHORTCUT;
+	skb->tc_index = SENT;
+	return skb->ifindex == settings.uplink && routes_ignore_source() ? PASSES : NEEDS_ROUTE;
+}
+
 SEC("tc")
 int ananta_egress(struct __sk_buff *skb)
 {
-	struct packet p = {};
-	struct ethernet spare;
+	struct ethernet macs;
 	note_activity(EGRESS);
 	forget_delivery(skb);
-	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
+	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &macs);
 	if (is_tagged(skb) || e == nullptr)
 		return NOT_OURS;
-	if (is_sent(skb) && is_data_to_wire(skb, e))
+	const enum shortcut shortcut = try_shortcut(skb, e);
+	if (shortcut == PASSES || !LOAD(skb, 0, &macs))
+		return NOT_OURS;
+	struct packet p = {};
+	if (shortcut == NO_SHORTCUT && is_sent(skb) && is_data_to_wire(skb, &macs))
 		return pass_sent(skb, &p);
 	if (!parse_frame(skb, &p))
 		return arp_egress(skb, agent_takes);
+	if (shortcut == NEEDS_ROUTE)
+		return route_packet(skb, &p);
 	if (is_nd(&p))
 		return copy_nd(skb, &p, agent_takes);
-	const struct ethernet macs = *e; // the next step may move the frame
 	const bool is_from_machine = !is_sent(skb) && mac_equal(macs.src, settings.mac);
 	if (is_from_machine && needs_agent(skb, &p))
 		return back_to_agent(skb, &p);
@@ -341,7 +421,7 @@ int ananta_deliver(struct __sk_buff *skb)
 		return TC_ACT_SHOT;
 	if (is_from_here(skb) && answer_for_socket(skb, p.l4.src_port))
 		return (int)bpf_redirect(settings.machine_peer, 0);
-	return deliver(skb);
+	return deliver(skb, false);
 }
 
 // Passes what ananta_egress has redirected, and replies to the hairpin address. The agent has no use for the kernel's

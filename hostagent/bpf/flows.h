@@ -193,8 +193,8 @@ static __always_inline bool flows_concern(const struct packet *p)
 	struct flow f;
 	if (!tuple_of(p, false, &t))
 		return is_icmp_error(p);
-	if (has_ports(p) && is_own(&p->dst) && port_use_of(t.local_port) != SHARED_PORT_UNUSED)
-		return true;
+	if (has_ports(p) && is_own(&p->dst))
+		return port_use_of(t.local_port) != SHARED_PORT_UNUSED;
 	return find_flow(&t, &f);
 }
 

@@ -75,6 +75,8 @@ static __always_inline bool open_record(const struct packet *p, const struct cac
 		if (!flow_at(place, f))
 			return false;
 	}
+	if (e->link == 0)
+		raise_port_use(t.local_port, SHARED_PORT_SERVED);
 	record_begin(f->record, &t);
 	f->record->is_new = true;
 	f->record->earlier = earlier;

@@ -3,17 +3,10 @@
 
 #include "common/bpf/cache/mux_layout.h"
 #include "common/bpf/lib/buckets.h"
-#include "common/bpf/lib/flow_info.h"
+#include "common/bpf/lib/outer_header.h"
 #include "mux/core/tables/bucket.h"
 
 SHARED_MEMORY(cache_pins, struct cache_pins); // the loader sets the size
-
-struct tunnel_dst {
-	alignas(8) struct shared_addr to;
-	__u32 mark;
-	__u16 had_others;
-	__u16 is_pinned;
-};
 
 static __always_inline void set_destination(struct tunnel_dst *dst, const uint64_t addr[2])
 {

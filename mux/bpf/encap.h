@@ -7,6 +7,7 @@
 #include "mux/bpf/budget.h"
 #include "mux/bpf/counts.h"
 #include "mux/bpf/gateways.h"
+#include "mux/bpf/mac_paths.h"
 #include "mux/bpf/restarts.h"
 #include "mux/bpf/samples.h"
 #include "mux/bpf/strays.h"
@@ -17,7 +18,8 @@ enum encap_result {
 	PUNTED, // not counted: XDP passes it to tc, and tc to the worker
 	DROPPED,
 	ENCAPSULATED, // the kernel must find its next hop
-	ADDRESSED, // encapsulated, and ready for the wire
+	ADDRESSED, // ready for the wire, with or without a tunnel
+	FOR_OWN_AGENT, // without a tunnel, for the next filter
 	STRAY, // only between the steps: the port map of its address entry decides
 };
 
@@ -33,6 +35,7 @@ struct encap_context {
 	__u32 n_packets;
 	enum packet_kind kind;
 	enum punt_reason reason; // why the result is PUNTED, under tc
+	__u32 needs_tunnel; // even to a server on this segment
 };
 
 static __always_inline enum encap_result punt(struct encap_context *ctx, enum punt_reason reason)
@@ -70,7 +73,19 @@ static __always_inline enum punt_reason find_tunnel_dst(const struct cache_entry
 	return choose_dip(e->table, e->bucket_shift, info, p->is_ip6, ret_dst);
 }
 
-// Chooses the tunnel's destination and source for a packet that the entry's access list allows.
+// Returns true unless the packet continues a TCP connection of an endpoint, whose owner is beyond doubt. Any other
+// packet may open a flow, which only a tunnel may do, or has a mark for its agent.
+static __always_inline bool needs_tunnel(const struct cache_entry *e, const struct encap_context *ctx)
+{
+	const struct tunnel_dst *dst = &ctx->tunnel.dst;
+	if (ctx->kind != KIND_FLOW || ctx->packet.protocol != IPPROTO_TCP || (ctx->flow.flags & TCP_SYN) != 0)
+		return true;
+	if (e->table == 0 || e->bucket_shift == CACHE_BY_LEASE || dst->mark != 0 || dst->had_others)
+		return true;
+	return is_own(&ctx->packet.src);
+}
+
+// Chooses the tunnel's destination for a packet that the entry's access list allows.
 // Returns the reason to punt the packet, or PUNT_NONE.
 static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *e, struct encap_context *ctx)
 {
@@ -89,9 +104,10 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 		return reason;
 	if (ctx->segment_bytes != 0 && !can_mark_large_frame(p, ctx->tunnel.dst.mark))
 		return PUNT_LARGE_FRAME;
-	choose_source(&info->key, p->is_ip6, &ctx->tunnel);
-	if (!settings.is_dedicated)
+	if (!settings.is_dedicated) {
+		ctx->needs_tunnel |= needs_tunnel(e, ctx);
 		return PUNT_NONE;
+	}
 	ctx->tunnel.gateway = find_gateway_of_flow(&info->key, p->is_ip6, e->bucket_shift == CACHE_TO_VM);
 	return ctx->tunnel.gateway != 0 ? PUNT_NONE : PUNT_NO_GATEWAY;
 }
@@ -210,37 +226,121 @@ SUBPROGRAM enum encap_result drop_stray(struct encap_context *ctx, int is_xdp)
 
 // ---- Carrying it out ----
 
+// Counts and samples a forwarded packet. `outer_bytes` is 0 if it has no tunnel.
+static __always_inline void count_and_sample(const struct encap_context *ctx, __u32 outer_bytes)
+{
+	const struct tunnel_dst *dst = &ctx->tunnel.dst;
+	struct cache_cpu *cpu = find_cpu();
+	count_forwarded(ctx->budget.counters, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets), dst->had_others,
+	                dst->is_pinned);
+	if (cpu == nullptr)
+		return;
+	if (outer_bytes == 0)
+		cpu->n_by_mac += ctx->n_packets;
+	else
+		cpu->outer_bytes += ctx->n_packets * outer_bytes;
+	sample_on_cpu(cpu, &ctx->flow.key, ctx->n_packets);
+}
+
 // Encapsulates a packet, and counts and samples it. `mac` is the next hop's, and may be NULL under tc.
 static __always_inline enum encap_result encap_and_count(struct frame f, struct encap_context *ctx, const __u16 *mac)
 {
-	const struct tunnel_dst *dst = &ctx->tunnel.dst;
 	if (!put_outer(f, &ctx->tunnel, ctx->packet.is_ip6, ctx->flow.total, mac))
 		return punt(ctx, PUNT_KERNEL_ERROR);
-	count_forwarded(ctx->budget.counters, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets), dst->had_others,
-	                dst->is_pinned);
-	sample_packet(&ctx->flow.key, ctx->n_packets);
+	count_and_sample(ctx, ip_bytes(&ctx->packet));
 	return mac != nullptr ? ADDRESSED : ENCAPSULATED;
+}
+
+// The addresses of a packet's outgoing path, as the functions of mac_paths.h take them.
+#define PATH_ENDS(ctx)                                                                                \
+	((const record_word *)&(ctx)->tunnel.dst.to)[0], ((const record_word *)&(ctx)->tunnel.dst.to)[1], \
+		(ctx)->flow.key.dst[0], (ctx)->flow.key.dst[1]
+
+// Lets the probes of the packet's path begin, once the kernel has routed a tunnel. `hop` is NULL while it has not.
+static __always_inline void follow_route(const struct encap_context *ctx, const struct next_hop *hop)
+{
+	const struct shared_summary *s = find_summary();
+	if (ctx->needs_tunnel || s == nullptr)
+		return;
+	if (hop != nullptr)
+		note_route(PATH_ENDS(ctx), mac_as_word(hop->mac) | (__u64)hop->generation << 48);
+	else if (is_own(&ctx->tunnel.dst.to))
+		note_route(PATH_ENDS(ctx), own_mac() | (__u64)s->hop_generation << 48);
+}
+
+// Forwards a packet by changing only its MAC addresses. Returns ENCAPSULATED if it needs its tunnel instead.
+SUBPROGRAM enum encap_result forward_by_tc(struct __sk_buff *skb, struct encap_context *ctx)
+{
+	if (ctx == nullptr)
+		return PUNTED;
+	const union path_state path = { .word = read_path(PATH_ENDS(ctx), ctx->segment_bytes != 0) };
+	if (path.is_due && !send_probe(skb, PATH_ENDS(ctx)))
+		return ENCAPSULATED;
+	if (!path.is_valid)
+		return ENCAPSULATED;
+	count_and_sample(ctx, 0);
+	return address_to_peer(skb, path.mac) == BPF_F_INGRESS ? FOR_OWN_AGENT : ADDRESSED;
+}
+
+// Gives the tunnel its next hop, unless the kernel must route it. The result means nothing.
+SUBPROGRAM int recall_gateway(struct __sk_buff *skb, struct encap_context *ctx)
+{
+	if (ctx == nullptr)
+		return 0;
+	const struct next_hop *hop = recall_or_await_hop(skb, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
+	ctx->tunnel.gateway = hop != nullptr ? mac_as_word(hop->mac) : 0;
+	follow_route(ctx, hop);
+	return 0;
 }
 
 SUBPROGRAM enum encap_result encap_by_tc(struct __sk_buff *skb, struct encap_context *ctx)
 {
 	if (ctx == nullptr)
 		return PUNTED;
-	const __u16 *mac = ctx->tunnel.gateway_mac;
-	if (!settings.is_dedicated) {
-		const struct next_hop *hop = recall_or_await_hop(skb, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
-		mac = hop != nullptr ? hop->mac : nullptr;
-	}
-	return encap_and_count(TC_FRAME(skb), ctx, mac);
+	return encap_and_count(TC_FRAME(skb), ctx, ctx->tunnel.gateway != 0 ? ctx->tunnel.gateway_mac : nullptr);
 }
 
-// Returns the MAC address to which XDP can send a packet without reordering its flow, or NULL if it must go to tc.
+// Prepares a packet that XDP is about to send. Returns PUNTED, DROPPED, or ADDRESSED if it may leave.
+static __always_inline enum encap_result admit_by_xdp(struct xdp_md *xdp, struct encap_context *ctx)
+{
+	if (ctx->kind == KIND_FLOW && !complete_checksum(xdp, &ctx->packet, &ctx->flow))
+		return PUNTED;
+	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED) // only now, or a packet that tc gets would pay twice
+		return DROPPED;
+	return ADDRESSED;
+}
+
+// Does the work of forward_by_tc under XDP. Only tc can send a probe, or reach this machine's agent.
+SUBPROGRAM enum encap_result forward_by_xdp(struct xdp_md *xdp, struct encap_context *ctx)
+{
+	if (ctx == nullptr)
+		return PUNTED;
+	const union path_state path = { .word = read_path(PATH_ENDS(ctx), false) };
+	if ((!path.is_due && !path.is_valid) || is_own_mac(path.mac))
+		return ENCAPSULATED;
+	if (choose_hook(&ctx->flow, path.is_due, ctx->now_ns) != SEND_BY_XDP)
+		return PUNTED;
+	if (!path.is_valid)
+		return ENCAPSULATED;
+	const enum encap_result result = admit_by_xdp(xdp, ctx);
+	struct ethernet *e = (struct ethernet *)bytes_in_place(XDP_FRAME(xdp), 0, sizeof *e);
+	if (result != ADDRESSED || e == nullptr)
+		return result == DROPPED ? DROPPED : PUNTED;
+	*e = macs_to_peer(path.mac);
+	count_and_sample(ctx, 0);
+	return ADDRESSED;
+}
+
+// Returns the MAC address to which XDP can send a tunnel without reordering its flow, or NULL if it must go to tc.
 static __always_inline const __u16 *find_mac_for_xdp(const struct encap_context *ctx)
 {
 	if (settings.is_dedicated)
 		return is_behind_passed(find_xdp_lane(&ctx->flow), &ctx->flow, ctx->now_ns) ? nullptr : ctx->tunnel.gateway_mac;
 	const struct next_hop *hop = recall_hop_in_order(&ctx->flow, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
-	return hop != nullptr ? hop->mac : nullptr;
+	if (hop == nullptr)
+		return nullptr;
+	follow_route(ctx, hop);
+	return hop->mac;
 }
 
 SUBPROGRAM enum encap_result encap_by_xdp(struct xdp_md *xdp, struct encap_context *ctx)
@@ -248,11 +348,10 @@ SUBPROGRAM enum encap_result encap_by_xdp(struct xdp_md *xdp, struct encap_conte
 	if (ctx == nullptr)
 		return PUNTED;
 	const __u16 *mac = find_mac_for_xdp(ctx);
-	if (mac == nullptr || (ctx->kind == KIND_FLOW && !complete_checksum(xdp, &ctx->packet, &ctx->flow)))
+	if (mac == nullptr)
 		return PUNTED;
-	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED) // only now, or a packet that tc gets would pay twice
-		return DROPPED;
-	return encap_and_count(XDP_FRAME(xdp), ctx, mac);
+	const enum encap_result result = admit_by_xdp(xdp, ctx);
+	return result == ADDRESSED ? encap_and_count(XDP_FRAME(xdp), ctx, mac) : result;
 }
 
 // Initializes the packet's flow info. Returns false if no entry can decide such a packet.
@@ -272,6 +371,15 @@ static __always_inline enum punt_reason measure_for_encap(struct frame f, struct
 	return ctx->kind == KIND_FLOW ? PUNT_HEADER : PUNT_NONE;
 }
 
+// Returns true if a rule may route this frame by its mark, if it has come back from this machine's agent, or if it
+// would pass for a probe.
+static __always_inline bool keeps_tunnel(struct frame f, const struct packet *p)
+{
+	if (!f.is_xdp && (f.skb->mark != 0 || f.skb->tc_index == NEEDS_TUNNEL))
+		return true;
+	return read_ttl(f, ETH_BYTES, p->is_ip6) <= MAC_PROBE_TTL;
+}
+
 // Encapsulates, drops or punts a packet by the flow cache. Call it after encap_context_init.
 // Only VIPs have entries, so the caller need not know whether the packet is for one.
 static __always_inline enum encap_result encap_by_cache(struct frame f, struct encap_context *ctx)
@@ -285,12 +393,20 @@ static __always_inline enum encap_result encap_by_cache(struct frame f, struct e
 	ctx->now_ns = coarse_now_ns();
 	ctx->place = NO_PLACE;
 	ctx->budget = (struct budget){};
+	ctx->needs_tunnel = settings.is_dedicated | keeps_tunnel(f, &ctx->packet);
 	enum encap_result result = decide_encap(ctx);
 	if (result == STRAY)
 		return ends_traceroute(f, &ctx->packet) ? punt(ctx, PUNT_NO_ENTRY) : drop_stray(ctx, f.is_xdp);
 	if (!f.is_xdp && ctx->budget.limits != 0)
 		result = apply_limits(ctx);
+	if (result == ENCAPSULATED && !ctx->needs_tunnel)
+		result = f.is_xdp ? forward_by_xdp(f.xdp, ctx) : forward_by_tc(f.skb, ctx);
 	if (result != ENCAPSULATED)
 		return result;
-	return f.is_xdp ? encap_by_xdp(f.xdp, ctx) : encap_by_tc(f.skb, ctx);
+	choose_source(&ctx->flow.key, ctx->packet.is_ip6, &ctx->tunnel);
+	if (f.is_xdp)
+		return encap_by_xdp(f.xdp, ctx);
+	if (!settings.is_dedicated)
+		recall_gateway(f.skb, ctx);
+	return encap_by_tc(f.skb, ctx);
 }

@@ -1,4 +1,5 @@
 // The mux's filters (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
+#include "common/bpf/lib/own_traffic.h"
 #include "mux/bpf/link_neighbors.h"
 #include "mux/bpf/overlaps.h"
 #include "mux/bpf/encap.h"
@@ -97,12 +98,37 @@ static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_cont
 			stamp_punt_seq(skb, ctx->flow.hash, p->fragment == WHOLE ? ctx->reason : PUNT_FRAGMENT, PUNT_SEQ_FROM_WIRE);
 		return to_program(skb);
 	}
+	if (result == FOR_OWN_AGENT) {
+		skb->tc_index = 0;
+		return NOT_OURS;
+	}
 	skb->tc_index = SENT;
 	if (result == ADDRESSED)
 		return (int)bpf_redirect(settings.uplink, 0);
+	if (is_own(&ctx->tunnel.dst.to)) { // the agent's filter runs next
+		come_from_next_hop(skb);
+		return NOT_OURS;
+	}
 	p->src = ctx->tunnel.from;
 	p->dst = ctx->tunnel.dst.to;
-	return route_packet(skb, p);
+	return routes_send(skb, p);
+}
+
+// Returns the verdict on a packet to the machine's own address.
+static __always_inline int receive_at_own_address(struct __sk_buff *skb, const struct packet *p)
+{
+	if (ip_protocol_is_tunnel(p->protocol) && read_ttl(TC_FRAME(skb), ETH_BYTES, p->is_ip6) == MAC_PROBE_TTL)
+		return receive_echo_or_confirmation(skb, p->addrs[0], p->addrs[1]);
+	return is_control_message(skb, p) ? to_program(skb) : pass_to_machine(skb, p);
+}
+
+// Returns true if the machine surely gets this frame, because it is TCP or UDP to a port that no mux uses.
+static __always_inline bool is_plainly_for_machine(struct __sk_buff *skb)
+{
+	const int port = read_own_port(skb, false);
+	if (port == NO_PORT || is_filled(SHARED_NETWORKS))
+		return false;
+	return port != bpf_htons(PIN_PORT) && port != bpf_htons(PATH_PORT) && port != bpf_htons(HELLO_PORT);
 }
 
 static __always_inline int receive_frame(struct __sk_buff *skb)
@@ -114,14 +140,17 @@ static __always_inline int receive_frame(struct __sk_buff *skb)
 		skb->cb[0] = HANDED_OVER; // without this, an agent of 0.7.0 leaves the packet marked as DELIVERED
 		return NOT_OURS;
 	}
-	if (is_for_others(skb))
+	if (is_plainly_for_machine(skb) || is_for_others(skb))
 		return NOT_OURS;
+	const int verdict = receive_from_mux(skb);
+	if (verdict != UNBALANCED)
+		return verdict;
 	if (!parse_frame(skb, p))
 		return receive_non_ip(skb);
 	if (border_refuses_packet(skb, p))
 		return TC_ACT_SHOT;
 	if (is_own(&p->dst))
-		return is_control_message(skb, p) ? to_program(skb) : pass_to_machine(skb, p);
+		return receive_at_own_address(skb, p);
 	if (is_overlap(&p->dst) && !is_for_mux_alone(skb, p))
 		return pass_to_machine(skb, p);
 	return steer_packet(skb, &ctx);
@@ -146,6 +175,8 @@ static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
 	if (e == nullptr || !mac_equal(e->macs.dst, settings.mac))
 		return false;
 	if (e->type != bpf_htons(ETH_P_IP) && e->type != bpf_htons(ETH_P_IPV6))
+		return false;
+	if (find_sending_mux(f) != nullptr) // that mux may have balanced the packet already
 		return false;
 	if (!parse_packet(f, ETH_BYTES, e->type == bpf_htons(ETH_P_IPV6), p) && !parse_fragment6(f, p))
 		return false;

@@ -14,11 +14,8 @@ static __always_inline struct cache_cpu *find_cpu(void)
 }
 
 // Records a frame's addresses as a sample, by chance. The chance grows with the number of the frame's packets.
-static __always_inline void sample_packet(const struct cache_key *of_flow, __u32 n_packets)
+static __always_inline void sample_on_cpu(struct cache_cpu *cpu, const struct cache_key *of_flow, __u32 n_packets)
 {
-	struct cache_cpu *cpu = find_cpu();
-	if (cpu == nullptr)
-		return;
 	cpu->random = cpu->random * 6364136223846793005ull + 1442695040888963407ull; // Knuth's MMIX
 	if ((cpu->random >> 32) * cpu->sample_gap >> 32 >= n_packets)
 		return;
@@ -28,4 +25,11 @@ static __always_inline void sample_packet(const struct cache_key *of_flow, __u32
 	__builtin_memcpy(s->dst, of_flow->dst, sizeof s->dst);
 	s->check = cache_sample_check(s, number);
 	cpu->n_samples = number + 1;
+}
+
+static __always_inline void sample_packet(const struct cache_key *of_flow, __u32 n_packets)
+{
+	struct cache_cpu *cpu = find_cpu();
+	if (cpu != nullptr)
+		sample_on_cpu(cpu, of_flow, n_packets);
 }

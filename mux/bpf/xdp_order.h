@@ -109,6 +109,30 @@ static __always_inline bool is_first_of_poll(const struct xdp_lane *lane, __u32 
 	return remaining_us > COARSE_LAG_MS * 1000 + POLL_GAP_US;
 }
 
+enum xdp_choice {
+	SEND_BY_XDP,
+	FOLLOW_TO_TC, // an earlier packet of the flow is on its way there
+	REFRESH_BY_TC,
+};
+
+// Chooses the hook for a packet so that its flow stays in order. `is_due` says that tc should see a packet soon.
+static __always_inline enum xdp_choice choose_hook(const struct flow_info *info, bool is_due, __u64 now_ns)
+{
+	struct xdp_lane *lane = find_xdp_lane(info);
+	const __u64 *n_sent = find_xdp_count();
+	if (lane == nullptr || n_sent == nullptr || is_behind_passed(lane, info, now_ns))
+		return FOLLOW_TO_TC;
+	__u32 now_us = rough_us(now_ns) + COARSE_LAG_MS * 1000;
+	if (is_due) {
+		now_us = rough_us(bpf_ktime_get_ns());
+		if (is_first_of_poll(lane, *n_sent, now_us))
+			return REFRESH_BY_TC;
+	}
+	lane->sent_number = *n_sent;
+	lane->sent_us = now_us;
+	return SEND_BY_XDP;
+}
+
 // Returns the next hop to which XDP can send a packet without reordering its flow. Returns NULL if the packet must go
 // to tc.
 static __always_inline const struct next_hop *recall_hop_in_order(const struct flow_info *info, const struct tunnel *t,
@@ -118,21 +142,8 @@ static __always_inline const struct next_hop *recall_hop_in_order(const struct f
 	struct next_hop *hop = find_next_hop(&wanted, now_ns);
 	if (hop == nullptr)
 		return nullptr;
-	struct xdp_lane *lane = find_xdp_lane(info);
-	const __u64 *n_sent = find_xdp_count();
-	if (lane == nullptr || n_sent == nullptr)
-		return nullptr;
-	if (is_behind_passed(lane, info, now_ns))
-		return nullptr;
-	__u32 now_us = rough_us(now_ns) + COARSE_LAG_MS * 1000;
-	if (is_hop_due(hop, now_ns)) {
-		now_us = rough_us(bpf_ktime_get_ns());
-		if (is_first_of_poll(lane, *n_sent, now_us)) {
-			suspect_hop(hop, now_ns); // the kernel may have no route any more
-			return nullptr;
-		}
-	}
-	lane->sent_number = *n_sent;
-	lane->sent_us = now_us;
-	return hop;
+	const enum xdp_choice choice = choose_hook(info, is_hop_due(hop, now_ns), now_ns);
+	if (choice == REFRESH_BY_TC)
+		suspect_hop(hop, now_ns); // the kernel may have no route any more
+	return choice == SEND_BY_XDP ? hop : nullptr;
 }

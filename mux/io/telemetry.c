@@ -1,6 +1,8 @@
 #include "mux/io/telemetry.h"
 
 #include "common/base/memory.h"
+#include "common/bpf/loader/mac_peers.h"
+#include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/periodic.h"
 #include "mux/core/overload/heavy_sources.h"
@@ -69,6 +71,8 @@ static void fill_punts(const struct telemetry *t, struct vip_arrivals *a)
 	a->counts_punts = punts != NULL;
 	if (punts != NULL && slot != VIP_SLOT_NONE)
 		a->punts = mux_punts_of_vip(punts, slot, a->n_packets);
+	if (t->parts.macs != nullptr && slot != VIP_SLOT_NONE)
+		mac_peers_count_paths(t->parts.macs, clock_us(CLOCK_MONOTONIC) * 1000, a);
 }
 
 void telemetry_fill(const struct telemetry *t, struct node_status *s)

@@ -12,6 +12,7 @@
 #define TELEMETRY_MS 40 // the period of the segment's hellos, so that both share a wake-up
 #define TELEMETRY_REPORT_MS 500
 
+struct mac_tables;
 struct telemetry;
 
 struct telemetry_parts { // borrowed; they outlive the telemetry
@@ -20,6 +21,7 @@ struct telemetry_parts { // borrowed; they outlive the telemetry
 	const struct store *store;
 	const struct mux_tables *const *tables; // the present ones, or NULL
 	const struct nic_counts *nic; // of a NIC whose losses limit the mux (nic_limit.h), or NULL
+	const struct mac_tables *macs; // of a shared uplink, or NULL
 	void (*tell)(const struct message *m, void *user); // the leader, if there is one
 	struct manager_link *const *link; // or NULL
 	void *user;

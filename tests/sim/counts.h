@@ -114,6 +114,7 @@ struct sim_stats {
 	uint64_t beside_flood; // to other VIPs meanwhile,
 	uint64_t crowded_out; // and those that overloaded muxes dropped
 	uint64_t explained; // packets about which muxes and agents were asked before they went
+	uint64_t by_mac;
 	uint64_t mux_carried; // these exist only with --filters, and report.c explains them
 	uint64_t mux_handed_over;
 	uint64_t agent_carried;

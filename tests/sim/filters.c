@@ -22,6 +22,8 @@ static uint32_t find_socket(void *user, const struct shared_tuple *flow)
 	const uint32_t connection = connection_of(flow->remote.words[3], flow->remote_port);
 	if (flow->protocol != IP_PROTO_TCP || connection >= f->sim->n_begun)
 		return 0;
+	if (flow->local.words[3] != f->sim->hosts[f->server].address) // no server has a VIP's address
+		return 0;
 	const uint32_t half = half_find(f->sim, connection, f->server);
 	if (half == NONE)
 		return BPF_TCP_LISTEN;
@@ -34,7 +36,8 @@ static struct shared_settings make_settings(const struct sim *s, uint32_t server
 {
 	const struct ip_addr own = sim_addr(s, s->hosts[server].address);
 	struct shared_settings settings = { .uplink = LINK_UPLINK, .own = { shared_addr_of(&own), shared_addr_of(&own) } };
-	memcpy(settings.mac, &host_mac, sizeof settings.mac);
+	const struct mac mac = sim_host_mac(s, server);
+	memcpy(settings.mac, &mac, sizeof settings.mac);
 	if (s->options.filters != FILTERS_OFF)
 		settings.n_cache_sets = CACHE_ENTRIES / CACHE_WAYS;
 	if (role == NATIVE_MUX) {
@@ -97,6 +100,11 @@ void filters_follow_store(struct filters *f, const struct store *store)
 		CHECK(address_sets_follow_vip(&f->steering, role, store, &store_vip(store, i)->vip));
 	if (role == ROLE_AGENT)
 		CHECK(address_sets_follow_muxes(&f->steering, store));
+	const bool is_ip6 = f->sim->options.is_ip6;
+	const struct ip_prefix segment = { is_ip6 ? (struct ip_addr){} : ip_addr_from_v4(0), 0 };
+	if (f->server % 4 != 3) // as it has registered
+		mac_peers_follow(&f->steering.macs, store,
+		                 (const struct ip_prefix *[]){ is_ip6 ? nullptr : &segment, is_ip6 ? &segment : nullptr });
 }
 
 static void fetch_reports(struct filters *f, struct filters *earlier, uint16_t format, uint16_t traits)

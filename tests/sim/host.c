@@ -38,7 +38,9 @@ struct host_core {
 static void init_agent(struct sim *s, struct sim_host *h)
 {
 	struct host_core *core = h->core;
-	struct agent_settings settings = { .uplink_mac = host_mac, .mss = 1440, .mtu = 1500 };
+	struct agent_settings settings = { .uplink_mac = sim_host_mac(s, (uint32_t)(h - s->hosts)),
+		                               .mss = 1440,
+		                               .mtu = 1500 };
 	struct ip_addr gateway = ip_addr_from_v4(be32_from(GATEWAY));
 	struct arp_info arp = { .operation = ARP_REPLY, .sender_mac = router_mac, .sender_ip = be32_from(GATEWAY) };
 	if (s->options.is_ip6)
@@ -96,7 +98,7 @@ static void steer(struct sim *s, uint32_t host)
 	struct host_core *core = s->hosts[host].core;
 	if (s->options.has_vms)
 		shared_host_follow(s, host, &core->agent, core->config);
-	agent_config_set_machine_mac(core->config, &host_mac);
+	agent_config_set_machine_mac(core->config, &core->agent.settings.uplink_mac);
 	filters_follow_store(machine_filters(s, host, NATIVE_AGENT), &s->hosts[host].store);
 	begin_iteration(s, &core->agent);
 	if (core->agent.cache != NULL)
@@ -429,7 +431,7 @@ static void on_message(struct sim *s, uint32_t host, struct sim_packet *p)
 {
 	struct agent *a = host_agent(s, host);
 	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len };
-	memcpy(ap.frame, host_mac.bytes, MAC_BYTES);
+	memcpy(ap.frame, &a->settings.uplink_mac, MAC_BYTES);
 	agent_set_now(a, sim_now(s));
 	agent_inbound(a, &ap, 1);
 	host_send_messages(s, host);
@@ -463,7 +465,7 @@ void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 	struct agent_packet ap;
 	begin_packet(&ap, p, 0);
 	uint64_t adopted = a->counters.flows_adopted;
-	memcpy(ap.frame, host_mac.bytes, MAC_BYTES);
+	memcpy(ap.frame, &a->settings.uplink_mac, MAC_BYTES);
 	agent_set_now(a, sim_now(s));
 	explained_ask_agent(s, a, &ap, false);
 	agent_inbound(a, &ap, 1);

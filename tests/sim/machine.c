@@ -4,8 +4,10 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/bpf/cache/mux_layout.h"
 #include "common/model/shared_names.h"
 #include "hostagent/core/chain/chain.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 static_assert(SHARED_PRIORITY(true, false) < SHARED_PRIORITY(false, false), "the mux's filter is the first at ingress");
@@ -132,6 +134,7 @@ static void count_carried(const struct transit *t, enum link link, bool was_deto
 	const bool is_away = !has_worker(s, t->server, link);
 	if (link == LINK_MUX) {
 		s->stats.mux_carried++;
+		s->stats.by_mac += !header_is_tunnel(t->frame.data + ETH_BYTES);
 		s->stats.carried_without_mux += is_away;
 		mux_note_sent(s, t->server, t->frame.data);
 	} else {
@@ -141,7 +144,14 @@ static void count_carried(const struct transit *t, enum link link, bool was_deto
 	}
 }
 
-// A filter has carried a packet if it has changed its source, by translation or by adding or removing a tunnel.
+// Returns a number that grows with each packet that a mux's filters forward.
+static uint64_t count_forwarded(const struct filters *f)
+{
+	const struct cache_cpu *cpu = f->steering.cache.cpus;
+	return cpu != nullptr ? cpu->n_by_mac + cpu->outer_bytes : 0;
+}
+
+// An agent's filter has carried a packet if it has translated it, or has taken it out of its tunnel.
 static int run_on_uplink(struct transit *t, enum link link, enum filter_id filter)
 {
 	struct filters *f = machine_filters(t->sim, t->server, role_of(link));
@@ -149,10 +159,13 @@ static int run_on_uplink(struct transit *t, enum link link, enum filter_id filte
 		return TC_ACT_UNSPEC;
 	const uint8_t *ip = t->frame.data + ETH_BYTES;
 	const be32 source = header_src(ip);
+	const be32 destination = header_dst(ip);
+	const uint64_t n_forwarded = count_forwarded(f);
 	const bool is_detour = header_is_tunnel(ip) && (header_mark(ip) & CHAIN_MARK) != 0;
 	const int verdict = filters_run(f, filter, &t->frame);
 	t->packet->len = (uint16_t)t->frame.skb.len;
-	if (header_src(ip) != source)
+	const bool is_translated = !header_is_tunnel(ip) && (header_src(ip) != source || header_dst(ip) != destination);
+	if (link == LINK_MUX ? count_forwarded(f) != n_forwarded : is_translated)
 		count_carried(t, link, is_detour);
 	return verdict;
 }
@@ -174,8 +187,10 @@ static int run_hook(struct transit *t, struct native_target hook)
 {
 	t->frame.skb.ifindex = hook.ifindex;
 	if (hook.is_routed) {
-		memcpy(t->frame.data, &router_mac, MAC_BYTES);
-		memcpy(t->frame.data + MAC_BYTES, &host_mac, MAC_BYTES);
+		const uint32_t neighbor = dip_number(t->sim, header_dst(t->frame.data + ETH_BYTES));
+		const struct mac macs[] = { neighbor != NONE ? sim_host_mac(t->sim, neighbor) : router_mac,
+			                        sim_host_mac(t->sim, t->server) };
+		memcpy(t->frame.data, macs, sizeof macs);
 	}
 	if (hook.ifindex == LINK_UPLINK)
 		return hook.is_ingress ? run_ingress(t) : run_egress(t);
@@ -212,8 +227,27 @@ static void to_wire(const struct transit *t)
 		lose(s, t->packet);
 		return;
 	}
+	const uint32_t neighbor = machine_of_mac(s, t->frame.data);
 	t->packet->to_idx = t->server; // the sender, for links that are cut
-	network_by_address(s, t->packet);
+	if (neighbor != NONE && !header_is_tunnel(ip))
+		network_by_mac(s, t->packet, t->server, neighbor);
+	else
+		network_by_address(s, t->packet);
+}
+
+// Sends the copy that a mux's filter makes of a packet, as a probe of its path.
+static void send_probe(void *user, const struct native_frame *frame, struct native_target target)
+{
+	const struct transit *t = user;
+	network_by_mac(t->sim, packet_copy(t->sim, t->packet), t->server, machine_of_mac(t->sim, frame->data));
+}
+
+// Returns true if the frame is such a probe, its echo or the confirmation. These end in a filter.
+static bool is_of_probe(const struct transit *t)
+{
+	const uint8_t *ip = t->frame.data + ETH_BYTES;
+	const size_t ttl = header_is_ip6(ip) ? offsetof(struct ip6_header, hop_limit) : offsetof(struct ip4_header, ttl);
+	return ip[ttl] == MAC_PROBE_TTL;
 }
 
 static void pass_hooks(struct sim *s, uint32_t server, struct sim_packet *p, struct native_target hook)
@@ -223,6 +257,8 @@ static void pass_hooks(struct sim *s, uint32_t server, struct sim_packet *p, str
 	t.frame.data = packet_frame(p);
 	t.frame.capacity = (uint32_t)sizeof p->bytes - p->offset;
 	t.frame.skb.len = p->len;
+	t.frame.on_clone = send_probe;
+	t.frame.user = &t;
 	t.frame.skb.ingress_ifindex = hook.is_ingress ? hook.ifindex : 0;
 	int verdict = run_hook(&t, hook);
 	for (uint32_t n = 0; verdict == TC_ACT_REDIRECT; n++) {
@@ -230,7 +266,9 @@ static void pass_hooks(struct sim *s, uint32_t server, struct sim_packet *p, str
 		hook = t.frame.target;
 		verdict = run_hook(&t, hook);
 	}
-	if (verdict == TC_ACT_SHOT)
+	if (verdict == TC_ACT_SHOT && is_of_probe(&t))
+		packet_give_back(s, p);
+	else if (verdict == TC_ACT_SHOT)
 		lose(s, p);
 	else if (hook.is_ingress)
 		to_socket(&t);
@@ -240,10 +278,18 @@ static void pass_hooks(struct sim *s, uint32_t server, struct sim_packet *p, str
 		enqueue(&t, hook.ifindex);
 }
 
+uint32_t machine_of_mac(const struct sim *s, const uint8_t *mac)
+{
+	const uint32_t server = (uint32_t)mac[MAC_BYTES - 2] << 8 | mac[MAC_BYTES - 1];
+	const struct mac its = sim_host_mac(s, server);
+	return server < s->options.n_hosts && memcmp(mac, &its, MAC_BYTES) == 0 ? server : NONE;
+}
+
 void machine_from_wire(struct sim *s, uint32_t server, struct sim_packet *p)
 {
-	memcpy(packet_frame(p), &host_mac, MAC_BYTES);
-	memcpy(packet_frame(p) + MAC_BYTES, &router_mac, MAC_BYTES);
+	const struct mac from_router[] = { sim_host_mac(s, server), router_mac };
+	if (machine_of_mac(s, packet_frame(p)) != server)
+		memcpy(packet_frame(p), from_router, sizeof from_router);
 	pass_hooks(s, server, p, (struct native_target){ .ifindex = LINK_UPLINK, .is_ingress = true });
 }
 

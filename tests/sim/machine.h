@@ -21,6 +21,9 @@ struct filters *machine_filters(const struct sim *s, uint32_t server, enum nativ
 // Removes the filters, and loses the frames in the rings.
 void machine_lose_power(struct sim *s, uint32_t server);
 
+// Returns the server that has this MAC address, or NONE.
+uint32_t machine_of_mac(const struct sim *s, const uint8_t *mac);
+
 void machine_from_wire(struct sim *s, uint32_t server, struct sim_packet *p);
 void machine_from_socket(struct sim *s, uint32_t server, struct sim_packet *p);
 void machine_from_worker(struct sim *s, uint32_t server, enum link link, struct sim_packet *p);

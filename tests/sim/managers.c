@@ -102,6 +102,11 @@ static struct change put_node(const struct sim *s, enum object_kind kind, const 
 	CHECK(text_copy(c.node.name, sizeof c.node.name, name));
 	c.node.answers_probes = kind == OBJECT_HOST;
 	c.node.is_shared = sim_has_filters(s);
+	const uint32_t server = be32_to(address) - DIP_BASE;
+	const struct mac mac = sim_host_mac(s, server);
+	const bool takes_part = sim_has_filters(s) && s->options.filters != FILTERS_OFF && server % 4 != 3; // most do
+	for (int i = 0; takes_part && i < MAC_BYTES; i++)
+		c.node.forwarding_mac = c.node.forwarding_mac << 8 | mac.bytes[i];
 	c.node.knows_stand_ins = true;
 	c.node.routes_follow = kind == OBJECT_HOST && sim_has_networks(s);
 	if (kind == OBJECT_HOST && sim_has_locators(s))

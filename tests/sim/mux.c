@@ -90,9 +90,10 @@ static void end_iteration(struct mux_core *core)
 
 static struct mux_settings make_settings(const struct sim *s, struct sim_mux *m)
 {
-	struct mux_settings settings = {
-		.mac = host_mac, .mtu = 1600, .has_address6 = s->options.is_ip6, .handles = m->core->handles
-	};
+	struct mux_settings settings = { .mac = sim_host_mac(s, (uint32_t)(m - s->muxes)),
+		                             .mtu = 1600,
+		                             .has_address6 = s->options.is_ip6,
+		                             .handles = m->core->handles };
 	if (s->options.is_ip6)
 		memcpy(settings.address6, sim_addr(s, m->address).bytes, sizeof settings.address6);
 	else
@@ -334,7 +335,7 @@ void mux_on_tick(struct sim *s, uint32_t mux)
 
 static void run_pipeline(struct sim *s, struct mux_core *core, struct mux_frame *frame)
 {
-	memcpy(frame->data, host_mac.bytes, MAC_BYTES);
+	memcpy(frame->data, &core->worker.settings.mac, MAC_BYTES);
 	core->worker.now = sim_now(s);
 	core->worker.now_real_us = sim_wall_us(s);
 	mux_pipeline_one(&core->worker, core->tables.live, frame);
@@ -354,9 +355,10 @@ static void note_steered(struct sim *s, uint32_t mux, uint32_t connection, const
 
 void mux_note_sent(struct sim *s, uint32_t mux, uint8_t *frame)
 {
-	const uint8_t *inner = header_payload(frame + ETH_BYTES);
+	const uint8_t *ip = frame + ETH_BYTES;
+	const uint8_t *inner = header_is_tunnel(ip) ? header_payload(ip) : ip;
 	uint32_t connection = connection_of(header_src(inner), load16(header_payload(inner)));
-	note_target(s, mux, connection, inner, dip_number(s, header_dst(frame + ETH_BYTES)));
+	note_target(s, mux, connection, inner, inner != ip ? dip_number(s, header_dst(ip)) : machine_of_mac(s, frame));
 }
 
 // Of a VM that calls a VIP: which DIP it was sent to.

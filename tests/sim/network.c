@@ -96,6 +96,14 @@ void network_to_muxes(struct sim *s, struct sim_packet *p)
 	      s->options.delay_us + late_us);
 }
 
+void network_by_mac(struct sim *s, struct sim_packet *p, uint32_t from_server, uint32_t to_server)
+{
+	if (failover_is_cut(s, from_server, to_server))
+		lose(s, p);
+	else
+		network_to(s, p, AT_HOST, to_server);
+}
+
 void network_by_address(struct sim *s, struct sim_packet *p)
 {
 	const uint8_t *ip = packet_frame(p) + ETH_BYTES;

@@ -99,6 +99,7 @@ uint64_t report_violations(const struct sim *s)
 
 #define FILTER_COUNTS(X)                                                                \
 	X(mux_carried, "packets that the muxes' filters carried")                           \
+	X(by_mac, "of those went without a tunnel")                                         \
 	X(mux_handed_over, "packets that they left to a worker, even to one that was away") \
 	X(agent_carried, "packets that the agents' filters carried, in either direction")   \
 	X(agent_handed_over, "packets that they left to a worker, at each hop of a detour") \

@@ -472,6 +472,12 @@ static inline bool sim_has_filters(const struct sim *s)
 	return s->options.filters != FILTERS_NONE && !s->options.has_vms;
 }
 
+// Returns the MAC address of a host's uplink. Servers share one segment, so each has its own.
+static inline struct mac sim_host_mac(const struct sim *s, uint32_t host)
+{
+	return sim_has_filters(s) ? (struct mac){ { 2, 0, 0, 1, (uint8_t)(host >> 8), (uint8_t)host } } : host_mac;
+}
+
 static inline bool sim_agents_have_filters(const struct sim *s)
 {
 	return s->options.filters != FILTERS_NONE;
@@ -533,6 +539,7 @@ void content_seal(struct content *c);
 void network_from_client(struct sim *s, struct sim_packet *p, uint32_t connection); // to a mux, by a router
 void network_to(struct sim *s, struct sim_packet *p, enum place to, uint32_t idx); // a link
 void network_to_muxes(struct sim *s, struct sim_packet *p); // from inside the data centre, to a VIP
+void network_by_mac(struct sim *s, struct sim_packet *p, uint32_t from_server, uint32_t to_server);
 void network_by_address(struct sim *s, struct sim_packet *p); // where the IP header says: what leaves a mux or host
 void network_pins(struct sim *s, uint32_t mux, const uint8_t *frame, uint32_t n_bytes); // a host's, to a mux
 void network_mux_changed(struct sim *s); // routers will see it

@@ -18,7 +18,7 @@ from suites.schedule import Job, sources_by_target
 
 N_INPUTS = {"fuzz": 5000, "fuzz-long": 200000}
 # Their inputs go through a real manager, are verified by signature, or fill a new flow cache or two new hosts, so they get fewer.
-SLOWNESS = {"gateway": 5, "ca-renewal": 10, "mux-filters": 5, "agent-filters": 5, "agent-offers": 50}
+SLOWNESS = {"gateway": 5, "ca-renewal": 10, "mux-filters": 5, "mac-forwarding": 5, "agent-filters": 5, "agent-offers": 50}
 
 
 def choose(report, preset, suite):

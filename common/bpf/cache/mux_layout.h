@@ -67,6 +67,8 @@ struct cache_cpu {
 	uint64_t now; // the CPU's last reading of the clock, as in common/base/allowance.h
 	uint64_t over_max_pps; // packets dropped for exceeding max_pps
 	uint64_t over_max_pps_bytes;
+	uint64_t n_by_mac; // packets forwarded without a tunnel
+	uint64_t outer_bytes; // the outer headers of all other forwarded packets
 	struct cache_debt max_pps_debt;
 	struct cache_debt debts[CACHE_DEBTS];
 	struct cache_syn_drops syn_drops[CACHE_SYN_DROPS];

@@ -70,6 +70,19 @@ static __always_inline bool is_plain(const union ip_start *ip, const struct pack
 	return p->fragment == WHOLE && p->l4_off == off + ip_bytes(p);
 }
 
+// Returns true if this header is that of a whole TCP segment, and has no options.
+static __always_inline bool is_plain_tcp4(const struct iphdr *ip)
+{
+	if (ip->version != 4 || ip->ihl != IP4_BYTES / 4 || ip->protocol != IPPROTO_TCP)
+		return false;
+	return (ip->frag_off & bpf_htons(IP4_OFFSET_MASK | IP4_MORE_FRAGMENTS)) == 0;
+}
+
+static __always_inline bool is_plain_tcp6(const struct ipv6hdr *ip)
+{
+	return ip->version == 6 && ip->nexthdr == IPPROTO_TCP;
+}
+
 // Fills in the header length and TCP's fields of the flow info. Returns false if the TCP header is malformed, or if UDP
 // over IPv6 has no checksum.
 static __always_inline bool measure_l4(struct frame f, const struct packet *p, struct flow_info *info)
@@ -97,6 +110,19 @@ static __always_inline __u32 frame_bytes(struct frame f)
 	return f.is_xdp ? (__u32)(first_buffer_end(f) - frame_start(f)) : f.skb->len;
 }
 
+// Checks a packet's length against its headers and its frame. Returns the reason to punt the packet, or PUNT_NONE.
+static __always_inline enum punt_reason check_length(struct frame f, __u32 off, const struct flow_info *info)
+{
+	if (info->total < info->header_bytes)
+		return PUNT_HEADER;
+	const __u32 padding_max = segment_bytes(f) != 0 ? 0 : PADDING_MAX;
+	if (frame_bytes(f) - off - info->total > padding_max)
+		return PUNT_HEADER;
+	if (info->total > UINT16_MAX - IP6_BYTES) // no tunnel has room for it
+		return PUNT_LARGE_FRAME;
+	return PUNT_NONE;
+}
+
 // Checks the headers of the packet that begins at `off`, and fills in the rest of its flow info.
 // Returns the reason to punt the packet, or PUNT_NONE.
 static __always_inline enum punt_reason measure_packet(struct frame f, const struct packet *p, __u32 off,
@@ -112,14 +138,7 @@ static __always_inline enum punt_reason measure_packet(struct frame f, const str
 	info->tos = ip_tos(ip->bytes);
 	if (!measure_l4(f, p, info))
 		return PUNT_HEADER;
-	if (info->total < info->header_bytes)
-		return PUNT_HEADER;
-	const __u32 padding_max = segment_bytes(f) != 0 ? 0 : PADDING_MAX;
-	if (frame_bytes(f) - off - info->total > padding_max)
-		return PUNT_HEADER;
-	if (info->total > UINT16_MAX - IP6_BYTES) // no tunnel has room for it
-		return PUNT_LARGE_FRAME;
-	return PUNT_NONE;
+	return check_length(f, off, info);
 }
 
 // Calls measure_packet for a frame under tc.

@@ -18,6 +18,8 @@ enum {
 	HANDED_OVER = DELIVERED & ~PLUGIN_FLAGS, // replaces DELIVERED behind the agent's filter
 	HAS_ALIAS = 0xa7c0, // sent, and has its last form before a network plugin translates it
 	WAS_TUNNELED = 0xa7e0, // a large frame for a VM, which Linux still marks as a tunnel
+	BY_MAC = 0xa740, // a mux has forwarded it without a tunnel, and this machine's mux has let it pass
+	NEEDS_TUNNEL = 0xa720, // such a packet, whose connection the agent does not know
 	CHECKSUM_PROBE = 0xa760, // a copy of a VM's frame (hostagent/bpf/vm_offloads.h)
 };
 

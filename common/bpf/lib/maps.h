@@ -44,11 +44,15 @@ enum shared_optional_map {
 
 enum { SHARED_NEXT_HOPS = 4096 }; // the number of next hops that each CPU of a mux remembers
 
+// The delivered packets that must enter the machine once more (common/bpf/loader/second_pass.h).
+enum shared_second_pass { SECOND_PASS_NONE, SECOND_PASS_TUNNELS, SECOND_PASS_ALL };
+
 struct shared_summary {
 	__u8 is_filled[SHARED_OPTIONAL_MAPS];
 	__u8 has_single_paths; // no next hop on the uplink depends on a packet's source
 	__u16 hop_generation; // changes whenever a next hop may have changed
 	__u32 mux_generation; // changes whenever the sources whose tunnels an agent takes may have changed
+	__u32 second_pass; // enum shared_second_pass
 };
 
 enum { SHARED_PORT_BINS = 1021 };

@@ -15,11 +15,17 @@ static __always_inline struct ethernet from_next_hop(void)
 	return e;
 }
 
-// Redirects a frame to the uplink's ingress, as if the next hop had sent it to the machine.
-static __always_inline int to_machine(struct __sk_buff *skb)
+// Gives a frame the MAC addresses that it would have if the next hop had sent it to the machine.
+static __always_inline void come_from_next_hop(struct __sk_buff *skb)
 {
 	const struct ethernet e = from_next_hop();
 	bpf_skb_store_bytes(skb, 0, &e, sizeof e, 0);
+}
+
+// Redirects a frame to the uplink's ingress, as if the next hop had sent it to the machine.
+static __always_inline int to_machine(struct __sk_buff *skb)
+{
+	come_from_next_hop(skb);
 	return (int)bpf_redirect(settings.uplink, BPF_F_INGRESS);
 }
 

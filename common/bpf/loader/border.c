@@ -17,7 +17,7 @@ uint64_t border_own_mac(const struct node_config *node)
 	uint64_t mac = 0;
 	bond_read(node->uplink_interface, &bond);
 	const bool varies = bond.mode == BOND_MODE_TLB || bond.mode == BOND_MODE_ALB || bond.changes_mac;
-	if (node->routes_by_bgp || (bond.relation == BOND_BELOW && varies))
+	if (bond.relation == BOND_BELOW && varies)
 		return 0;
 	for (size_t i = 0; i < sizeof node->shared_mac; i++)
 		mac = mac << 8 | node->shared_mac[i];

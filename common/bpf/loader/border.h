@@ -19,8 +19,8 @@ struct border {
 	uint64_t refused_ms;
 };
 
-// Returns this node's value for node_info.segment_mac: the uplink's MAC address as a number, or 0 if the source of its
-// frames may vary. `node` must already have its shared_mac.
+// Returns the uplink's MAC address as a number for a struct node_info, or 0 if the source of its frames may vary.
+// `node` must already have its shared_mac.
 uint64_t border_own_mac(const struct node_config *node);
 
 // Copies the private prefixes and the servers' MAC addresses into the filters' maps, if they have changed.

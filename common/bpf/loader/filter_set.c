@@ -75,6 +75,8 @@ static int configure_object(struct filter_set *s, struct shared_settings *settin
 	for (int i = 0; i < N_ADDRESS_SETS; i++)
 		resize_map(s, set_names[i], PREFIXES_MAX);
 	resize_map(s, "overlaps", FILTER_OVERLAPS_MAX);
+	resize_map(s, "mac_peers", MAC_PEER_SETS);
+	resize_map(s, "mac_paths", MAC_PATH_SETS);
 	resize_map(s, "own_calls", OWN_CALLS + n_spare);
 	resize_map(s, "receivers", FRAGMENTED_DATAGRAMS + n_spare);
 	struct bpf_program *xdp = bpf_object__find_program_by_name(s->object, "ananta_xdp");
@@ -121,6 +123,17 @@ static bool map_reply_tables(struct filter_set *s)
 	return reply_tables_map(&s->replies, offset_ns);
 }
 
+static bool map_mac_tables(struct filter_set *s)
+{
+	struct mac_tables *t = &s->macs;
+	read_clock_offsets(&t->clock_offset_ns, &(uint64_t){ 0 });
+	t->peers = map_memory(s, "mac_peers", MAC_PEER_SETS * sizeof *t->peers);
+	if (bpf_object__find_map_by_name(s->object, "mac_paths") == nullptr)
+		return t->peers != nullptr;
+	t->paths = map_memory(s, "mac_paths", MAC_PATH_SETS * sizeof *t->paths);
+	return t->peers != nullptr && t->paths != nullptr;
+}
+
 static bool map_mux_memory(struct filter_set *s)
 {
 	struct cache_memory *m = &s->cache;
@@ -158,7 +171,7 @@ static int load_object(struct filter_set *s, struct filter_build build, struct s
 	LIBBPF_OPTS(bpf_object_open_opts, options, .object_name = "ananta");
 	*s = (struct filter_set){ .object = bpf_object__open_mem(build.bytes, build.n_bytes, &options) };
 	if (s->object != nullptr && configure_object(s, &settings, max_flows) == 0 && bpf_object__load(s->object) == 0 &&
-	    map_reply_tables(s) && (settings.n_cache_sets == 0 || map_cache(s, &settings)))
+	    map_reply_tables(s) && map_mac_tables(s) && (settings.n_cache_sets == 0 || map_cache(s, &settings)))
 		return 0;
 	const int cause = errno != 0 ? errno : EINVAL;
 	filter_set_fini(s);
@@ -249,6 +262,9 @@ void filter_set_fini(struct filter_set *s)
 	unmap_memory(m->budgets, m->n_budget_bytes);
 	unmap_memory(m->cpus, m->n_cpus * sizeof *m->cpus);
 	s->cache = (struct cache_memory){};
+	unmap_memory(s->macs.peers, MAC_PEER_SETS * sizeof *s->macs.peers);
+	unmap_memory(s->macs.paths, MAC_PATH_SETS * sizeof *s->macs.paths);
+	s->macs = (struct mac_tables){};
 	reply_tables_fini(&s->replies);
 	bpf_object__close(s->object);
 	s->object = nullptr;
@@ -271,6 +287,14 @@ bool filter_set_note_filled(struct filter_set *s, enum shared_optional_map map)
 	const int fd = bpf_object__find_map_fd_by_name(s->object, names[map]);
 	s->summary.is_filled[map] = bpf_map_get_next_key(fd, nullptr, &first) != -ENOENT;
 	return write_summary(s);
+}
+
+void filter_set_put_second_pass(struct filter_set *s, enum shared_second_pass packets)
+{
+	if (s->summary.second_pass == packets)
+		return;
+	s->summary.second_pass = packets;
+	(void)write_summary(s); // an array refuses no update
 }
 
 void filter_set_renew_hops(struct filter_set *s)

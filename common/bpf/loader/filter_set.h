@@ -7,6 +7,7 @@
 #include "common/model/routes/takeover.h"
 #include "common/bpf/cache/flow_cache.h"
 #include "common/bpf/lib/maps.h"
+#include "common/bpf/loader/mac_peers.h"
 #include "common/bpf/loader/reply_tables.h"
 
 #define FILTER_OVERLAPS_MAX 1024
@@ -59,6 +60,7 @@ struct filter_set {
 	int cache_refusal; // the errno with which the kernel has refused the flow cache; 0: it has not
 	bool is_compat; // the kernel has accepted only the build for Linux 5.10
 	struct reply_tables replies;
+	struct mac_tables macs;
 };
 
 // Loads the filters and maps their memory. If the kernel refuses them with XDP or with a flow cache, they are loaded
@@ -82,6 +84,9 @@ bool filter_set_prune(struct filter_set *s, enum address_set_id set, filter_set_
 // Records in the summary whether an optional map has entries. The filters skip the lookup in an empty one, so call this
 // after each change of such a map. Returns false and sets errno if the kernel refuses.
 bool filter_set_note_filled(struct filter_set *s, enum shared_optional_map map);
+
+// Tells an agent's filters which delivered packets must enter the machine a second time.
+void filter_set_put_second_pass(struct filter_set *s, enum shared_second_pass packets);
 
 // Makes a mux's filters learn their next hops again.
 void filter_set_renew_hops(struct filter_set *s);

@@ -158,8 +158,20 @@ static void restore_delivery(const struct reply_tables *r, const struct shared_t
 	(void)bpf_map_update_elem(r->aliases_fd, &client, &delivery, BPF_ANY);
 }
 
+// The filters look for no record at a port that is unused.
+static void raise_port_use(struct reply_tables *r, uint32_t port, enum shared_port_use least)
+{
+	if (r->port_uses[port] >= least)
+		return;
+	uint32_t use = SHARED_PORT_UNUSED;
+	r->port_uses[port] = (uint8_t)least;
+	if (bpf_map_lookup_elem(map_fd(r, "port_uses"), &port, &use) == 0 && use < least)
+		(void)bpf_map_update_elem(map_fd(r, "port_uses"), &port, &(uint32_t){ least }, BPF_ANY);
+}
+
 static void on_restored(struct reply_tables *r, uint32_t place)
 {
+	raise_port_use(r, record_table_at(&r->records, place)->tuple.local_port, SHARED_PORT_SERVED);
 	if (r->aliases_fd != 0)
 		restore_delivery(r, &record_table_at(&r->records, place)->tuple);
 	if (!r->has_tried_to_grow && ++r->n_restored % RESTORED_PER_CHECK == 0)
@@ -186,8 +198,7 @@ void reply_tables_restore_record(struct reply_tables *r, const struct cache_repo
 	else
 		record_table_end_permit(&r->records, &tuple, true);
 	if (report->remap != 0)
-		(void)bpf_map_update_elem(map_fd(r, "port_uses"), &(uint32_t){ tuple.local_port },
-		                          &(uint32_t){ SHARED_PORT_REMAPPED }, BPF_ANY);
+		raise_port_use(r, tuple.local_port, SHARED_PORT_REMAPPED);
 }
 
 void reply_tables_restore_caller(const struct reply_tables *r, const struct shared_tuple *tuple, bool is_ip6)

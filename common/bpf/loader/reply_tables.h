@@ -24,6 +24,7 @@ struct reply_tables {
 	bool has_grown;
 	bool has_no_flows; // the flow table was empty at the start, so only the earlier filters know the connections
 	uint32_t n_restored;
+	uint8_t port_uses[UINT16_MAX + 1]; // the enum shared_port_use that restored records have given each port
 	uint32_t n_at_ports[SHARED_PORT_BINS]; // the restored datagram flows
 };
 

@@ -25,6 +25,7 @@
 #include "common/bpf/loader/hook_watch.h"
 #include "common/bpf/loader/other_links.h"
 #include "common/bpf/loader/link_setup.h"
+#include "common/bpf/loader/second_pass.h"
 #include "common/bpf/loader/tcx.h"
 #include "common/bpf/loader/unread_reports.h"
 #include "common/bpf/loader/xdp.h"
@@ -55,6 +56,7 @@ struct shared_uplink {
 	struct nic_counts nic; // only of a dedicated uplink
 	struct nic_counts sampled_nic;
 	struct border border;
+	struct second_pass second_pass; // only for an agent
 	struct error tcx_failure; // from the last repair
 	const struct store *store; // NULL until the first configuration
 	int multicast_fd;
@@ -211,6 +213,7 @@ static int restore_network_routes(struct shared_uplink *u, uint32_t *repaired, s
 static int note_other_filters(struct shared_uplink *u, struct error *err)
 {
 	struct tcx_list list;
+	second_pass_read(&u->second_pass, &u->filter_set, u->nl, u->link.index);
 	(void)inspect_tcx(u->link.index, true, &list);
 	if (list.n == 0 && netlink_last_filter(u->nl, u->link.index, true) <= SHARED_PRIORITY(SHARED_MUX, true))
 		return 0;
@@ -255,8 +258,10 @@ static void guard_link(const struct shared_uplink *u, uint32_t link_index, const
 
 void shared_uplink_guard_link(void *uplink, uint32_t link_index)
 {
-	const struct shared_uplink *u = uplink;
+	struct shared_uplink *u = uplink;
 	guard_link(u, link_index, u->node->uplink_interface);
+	if (u->role == ROLE_AGENT && link_index == u->link.index) // tcpdump may have started, and cannot wait for a repair
+		second_pass_read(&u->second_pass, &u->filter_set, u->nl, link_index);
 }
 
 static bool needs_ip6(const struct shared_uplink *u)
@@ -351,6 +356,8 @@ bool shared_uplink_review(void *uplink, struct node_troubles *troubles)
 	if (!arena_chunks_poll(u->filter_set.object, &u->filter_set.cache))
 		log_warn("flow-cache-not-grown", "text=\"%s\"", strerror(errno));
 	other_links_poll(&u->other_links, troubles, clock_ms(CLOCK_MONOTONIC));
+	if (u->role == ROLE_AGENT)
+		second_pass_poll(&u->second_pass, &u->filter_set, u->link.index);
 	border_poll(&u->border, &u->filter_set, troubles, clock_ms(CLOCK_MONOTONIC));
 	const bool has_new_hooks = u->has_taken_over ? hook_watch_review(&u->hooks, troubles) : u->hooks.has_new_lists;
 	const bool fails_to_grow = !u->has_failed_to_grow && grow_reply_tables(u, nullptr) != 0;
@@ -440,6 +447,10 @@ void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bo
 	if (u->pool_links.needs_update) // the next repair reports a failure
 		(void)update_other_links(u, &(uint32_t){ 0 }, &err);
 	note_outcome(u, border_follow(&u->border, &u->filter_set, store));
+	if (u->node->forwarding_mac != 0)
+		mac_peers_follow(
+			&u->filter_set.macs, store,
+			(const struct ip_prefix *[]){ node_config_address(u->node, false), node_config_address(u->node, true) });
 	if (u->refusal != 0) {
 		(void)error_set(&err, ERR_IO, "the kernel refuses an address for the filters: %s", strerror(u->refusal));
 		stop_process(u, err.text);
@@ -773,8 +784,9 @@ int shared_uplink_create(struct node_config *node, enum node_role role, const st
 	node->shared_port = port_of(role);
 	node->shared_mtu = u->link.mtu;
 	memcpy(node->shared_mac, u->link.mac, sizeof node->shared_mac);
-	if (node->uplink_is_shared)
-		node->segment_mac = border_own_mac(node);
+	const uint64_t mac = node->uplink_is_shared ? border_own_mac(node) : 0;
+	node->segment_mac = node->routes_by_bgp ? 0 : mac;
+	node->forwarding_mac = node->uplink_mac_forwarding && u->filter_set.cache.n_sets != 0 ? mac : 0;
 	*ret_uplink = u;
 	return 0;
 }

@@ -20,7 +20,7 @@ static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can cho
 static_assert(CACHE_GATEWAYS == NEIGHBOR_MAX, "the filters can choose each gateway");
 
 // The traits of an entry. Its cookie's `flow` is the slot of its VIP.
-enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1, IS_AWAITING = 1 << 2, IS_IP6 = 1 << 3, HAS_PORT_MAP = 1 << 4 };
+enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1, IS_AWAITING = 1 << 2, HAS_PORT_MAP = 1 << 3 };
 
 struct mux_cache {
 	struct flow_cache *flows;
@@ -29,6 +29,7 @@ struct mux_cache {
 	struct mux_punts *punts; // NULL: they are not counted
 	struct kernel_samples kernel_samples;
 	struct kernel_gate gate;
+	uint64_t outer_bytes; // the sum of all CPUs that the worker's counters have
 	bool had_vias; // at the last change
 	const struct store *store; // only during mux_cache_on_change, like the next one
 	const struct avoided *avoided;
@@ -279,8 +280,6 @@ static enum punt_reason decide(void *user, struct cache_dry_run *t)
 	if (refusal != PUNT_NONE)
 		return refusal;
 	t->lacks_slots = !put_policy(c, t, &p);
-	if (p.is_ip6)
-		t->cookie.traits |= IS_IP6;
 	return t->lacks_slots ? PUNT_CACHE_FULL : PUNT_NONE;
 }
 
@@ -315,14 +314,14 @@ static void count_by_port_map(struct mux_cache *c, const struct cache_traffic *t
 	kernel_gate_count(&c->gate, c->worker, t, n->denied);
 }
 
-static void count_by_tunnel(struct mux_cache *c, const struct cache_traffic *t)
+// Counts what the filters have forwarded by an entry, without the outer headers.
+static void count_forwarded(struct mux_cache *c, const struct cache_traffic *t)
 {
 	struct mux_counters *counters = &c->worker->counters;
 	const struct cache_counts *n = &t->counts;
 	const uint16_t traits = t->cookie.traits;
 	const uint64_t packets = n->packets;
 	const uint64_t in_bytes = n->bytes + packets * ETH_BYTES;
-	const uint64_t out_bytes = in_bytes + packets * ((traits & IS_IP6) != 0 ? ENCAP6_BYTES : ENCAP_BYTES);
 	struct vip_traffic *vips = (traits & IS_LEASED) != 0 ? c->worker->vips->snat : c->worker->vips->endpoints;
 	vips[t->cookie.flow].packets += packets;
 	vips[t->cookie.flow].bytes += n->bytes;
@@ -335,9 +334,9 @@ static void count_by_tunnel(struct mux_cache *c, const struct cache_traffic *t)
 	counters->rx_packets += packets;
 	counters->rx_bytes += in_bytes;
 	counters->forwarded_packets += packets;
-	counters->forwarded_bytes += out_bytes;
+	counters->forwarded_bytes += in_bytes;
 	counters->tx_packets += packets;
-	counters->tx_bytes += out_bytes;
+	counters->tx_bytes += in_bytes;
 	counters->snat_packets += (traits & IS_LEASED) != 0 ? packets : 0;
 	counters->snat_bytes += (traits & IS_LEASED) != 0 ? n->bytes : 0;
 	counters->whole_packets += (traits & IS_WHOLE) != 0 ? packets : 0;
@@ -354,9 +353,25 @@ static void count(void *user, const struct cache_traffic *t)
 	if ((t->cookie.traits & HAS_PORT_MAP) != 0)
 		count_by_port_map(c, t);
 	else
-		count_by_tunnel(c, t);
+		count_forwarded(c, t);
 	if (c->punts != nullptr)
 		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += t->n_offered;
+}
+
+// Adds the counts that the filters keep for each CPU, since any packet of an entry may go with or without a tunnel.
+static void count_outer_headers(struct mux_cache *c)
+{
+	struct mux_counters *counters = &c->worker->counters;
+	uint64_t n_by_mac = 0;
+	uint64_t outer_bytes = 0;
+	for (const volatile struct cache_cpu *cpu = c->gate.cpus; cpu < c->gate.cpus + c->gate.n_cpus; cpu++) {
+		n_by_mac += cpu->n_by_mac;
+		outer_bytes += cpu->outer_bytes;
+	}
+	counters->mac_forwarded_packets = n_by_mac;
+	counters->forwarded_bytes += outer_bytes - c->outer_bytes;
+	counters->tx_bytes += outer_bytes - c->outer_bytes;
+	c->outer_bytes = outer_bytes;
 }
 
 static uint32_t hash_for_source(const uint64_t key[CACHE_KEY_WORDS], bool is_ip6, bool has_ports)
@@ -553,8 +568,10 @@ void mux_cache_update(struct mux_cache *c)
 	publish_gateways(&c->worker->neighbors6, &control->gateways[1]);
 	if (control->has_pins != (c->worker->pins != nullptr && c->worker->pins->n_pins > 0))
 		control->has_pins = !control->has_pins;
-	if (flow_cache_sweep(c->flows))
+	if (flow_cache_sweep(c->flows)) {
 		kernel_samples_collect(&c->kernel_samples, c->samples);
+		count_outer_headers(c);
+	}
 	c->worker->counters.cache_entries = flow_cache_totals(c->flows)->n_open;
 	c->worker->counters.cache_full = flow_cache_totals(c->flows)->n_without_room;
 }

@@ -579,6 +579,8 @@ static int watch_load(struct control *c, struct error *err)
 		                             .user = c };
 	if (c->parts.config->max_pps == 0)
 		parts.nic = shared_uplink_nic_counts(c->parts.shared);
+	if (c->parts.shared != nullptr)
+		parts.macs = &shared_uplink_steering(c->parts.shared)->macs;
 	return telemetry_create(c->loop, &parts, &c->telemetry) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 

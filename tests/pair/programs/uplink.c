@@ -40,7 +40,7 @@ REPLACE(shared_uplink_create, int, struct node_config *node, enum node_role role
 	node->shared_port = role == ROLE_MUX ? SHARED_MUX_PORT : SHARED_AGENT_PORT;
 	node->shared_mtu = LAN_MTU;
 	memcpy(node->shared_mac, &s->mac, sizeof node->shared_mac);
-	node->segment_mac = border_own_mac(node);
+	node->segment_mac = node->routes_by_bgp ? 0 : border_own_mac(node);
 	*ret_uplink = (struct shared_uplink *)&filter_set;
 	return 0;
 }

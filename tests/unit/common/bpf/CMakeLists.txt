@@ -5,5 +5,6 @@ target_compile_definitions(cache_rig PUBLIC TESTS_DIR="${CMAKE_SOURCE_DIR}/tests
 ananta_test(shared-filters REAL SOURCES loader/test_filters.c ../dpdk/netns.c DEPENDS mux_filters agent_filters packet test_support)
 ananta_test(shared-compat-build PURE SOURCES loader/test_compat_build.c DEPENDS mux_filters agent_filters)
 ananta_test(shared-config PURE SOURCES loader/test_config.c DEPENDS io packet)
+ananta_test(shared-mac-peers PURE SOURCES loader/test_mac_peers.c DEPENDS bpf_loader test_support test_vips)
 ananta_test(shared-route-choice PURE SOURCES loader/test_route_choice.c DEPENDS bpf_loader)
 ananta_test(shared-pool-links REAL SOURCES loader/test_pool_links.c ../dpdk/netns.c DEPENDS mux_filters test_support test_vips)

@@ -234,7 +234,7 @@ bool rig_run(struct rig *r, struct test_frame *frame, uint32_t gso_size)
 	const enum filter_id of_replies = r->serves_vm ? FILTER_FROM_VM : FILTER_EGRESS;
 	const int verdict = run_filter(r, r->action == CACHE_REPLY ? of_replies : FILTER_INGRESS, frame, gso_size);
 	const bool is_carried = rig_count_carried(r) != before;
-	CHECK(!is_carried || verdict == TC_ACT_REDIRECT);
+	CHECK(!is_carried || verdict == TC_ACT_REDIRECT || (verdict == TC_ACT_UNSPEC && r->action != CACHE_REPLY));
 	return is_carried;
 }
 

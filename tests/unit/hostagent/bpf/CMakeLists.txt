@@ -1,6 +1,7 @@
 ananta_library(agent_rig SOURCES agent_rig.c DEPENDS cache_rig agent_fixture)
 ananta_test(cache-absent-agent PURE SOURCES test_absent_agent.c DEPENDS agent_rig)
 ananta_test(cache-agent-punts PURE SOURCES test_agent_punts.c DEPENDS agent_rig)
+ananta_test(cache-by-mac PURE SOURCES test_by_mac.c DEPENDS agent_rig)
 ananta_test(cache-flow-records PURE SOURCES test_flow_records.c DEPENDS agent_rig)
 ananta_test(cache-vms PURE SOURCES test_vms.c DEPENDS agent_rig)
 ananta_test(filter-redirects PURE SOURCES test_redirects.c DEPENDS agent_rig)

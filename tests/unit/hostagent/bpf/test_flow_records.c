@@ -483,7 +483,7 @@ START_TEST(the_next_agent_gets_each_flow_in_the_state_that_it_has_reached)
 
 // ---- Limits ----
 
-// Returns the interface to which the filter redirects the packet, or 0.
+// Returns the interface to which the filter redirects the packet, or on which it has delivered it, or 0.
 // It spares the rig's count of carried packets, which goes through all dirty records.
 static uint32_t run_filter(struct talk *t, bool is_reply, uint8_t flags)
 {
@@ -491,7 +491,7 @@ static uint32_t run_filter(struct talk *t, bool is_reply, uint8_t flags)
 	struct native_frame frame = { .skb.len = f.len, .data = test_data(&f), .capacity = f.len };
 	memset(frame.data, 0, 2 * sizeof(struct mac));
 	(void)native_run(rig.filters, is_reply ? FILTER_EGRESS : FILTER_INGRESS, &frame);
-	return frame.target.ifindex;
+	return frame.skb.tc_index == RIG_HANDED_OVER ? RIG_UPLINK : frame.target.ifindex;
 }
 
 static bool passes_filter(struct talk *t, bool is_reply, uint8_t flags)

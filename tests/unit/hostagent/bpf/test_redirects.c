@@ -427,7 +427,8 @@ static void open_flow_by_cache(struct agent_fixture *f)
 	fixture_share(f);
 	agent_rig_start(&agent, f);
 	test_cache_show(agent.cache, request, CACHE_UNWRAP, CACHE_HOT_PACKETS);
-	ck_assert_uint_eq(target_of(&agent, FILTER_INGRESS, request), INTO | RIG_UPLINK);
+	ck_assert_uint_eq(target_of(&agent, FILTER_INGRESS, request), 0);
+	ck_assert_uint_eq(agent.last.skb.tc_index, RIG_HANDED_OVER);
 	agent_rig_stop(&agent, f);
 	fixture_fini(f);
 }

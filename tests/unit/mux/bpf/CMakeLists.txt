@@ -1,4 +1,5 @@
 ananta_library(mux_rig SOURCES mux_rig.c ../random_frames.c DEPENDS cache_rig mux_fixture)
+ananta_test(cache-mac-paths PURE SOURCES test_mac_paths.c DEPENDS mux_rig)
 ananta_test(cache-mux-load PURE SOURCES test_mux_load.c DEPENDS mux_rig)
 ananta_test(cache-mux-punts PURE SOURCES test_mux_punts.c DEPENDS mux_rig)
 ananta_test(cache-next-hops PURE SOURCES test_next_hops.c DEPENDS mux_rig)

@@ -351,7 +351,8 @@ static void assert_counted_alike(struct mux_cache *cache)
 	struct mux_counters of_scalar = mux->worker.counters;
 	const struct mux_counters *sum = &mux->worker.counters;
 	vips = mux->vips;
-	flow_cache_count(mux_cache_flows(cache));
+	rig_advance(&rig, CACHE_SWEEP_US);
+	mux_cache_update(cache);
 	for (int reason = 0; reason < DROP_REASON_COUNT; reason++)
 		ck_assert_msg(sum->drops[reason] == 2 * of_scalar.drops[reason], "drops for reason %d", reason);
 	ck_assert(sum->rx_packets == 2 * of_scalar.rx_packets && sum->forwarded_bytes == 2 * of_scalar.forwarded_bytes);

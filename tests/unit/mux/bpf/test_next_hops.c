@@ -207,7 +207,9 @@ START_TEST(xdp_leaves_other_macs_impostors_overlaps_and_the_machine_to_tc)
 	ck_assert(by_xdp(0) == 0 && filter_set_read_impostors(&rig.filter_set).n_frames == 0);
 	stop_mux();
 	start_mux(site->own);
-	ck_assert(by_tc(0, 1) == 0 && rig.last.target.is_ingress && by_xdp(0) == 0);
+	struct test_frame for_own_agent = segment_of(0, 0);
+	ck_assert_int_eq(rig_filter(&rig, FILTER_INGRESS, &for_own_agent, (struct __sk_buff){}), TC_ACT_UNSPEC);
+	ck_assert(for_own_agent.len > segment_of(0, 0).len && by_xdp(0) == 0);
 	stop_mux();
 }
 
