@@ -182,7 +182,8 @@ static json_t *make_traffic(const struct api_call *call, const struct vip_config
 	                 (int)n_silent, "muxes", "over_limits", (json_int_t)n_over_limits, "denied", (json_int_t)n_denied);
 }
 
-static void put_kernel(json_t *traffic, const struct node_list *muxes, const struct kernel_share *at_hosts)
+static void put_kernel(json_t *traffic, const struct vip_config *vip, const struct node_list *muxes,
+                       const struct kernel_share *at_hosts)
 {
 	struct kernel_share at_muxes = {};
 	for (uint32_t i = 0; i < muxes->n; i++)
@@ -190,7 +191,8 @@ static void put_kernel(json_t *traffic, const struct node_list *muxes, const str
 	if (at_muxes.n_nodes + at_hosts->n_nodes == 0)
 		return;
 	json_t *kernel =
-		json_pack("{s:o*, s:o*}", "muxes", kernel_share_make(&at_muxes), "hosts", kernel_share_make(at_hosts));
+		json_pack("{s:o*, s:o*, s:o*}", "muxes", kernel_share_make(&at_muxes), "hosts", kernel_share_make(at_hosts),
+	              "path", kernel_share_make_path(vip, muxes->items, muxes->n));
 	json_object_set_new(traffic, "kernel", kernel);
 }
 
@@ -221,7 +223,7 @@ int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct 
 	if (rows.is_short)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	json_object_set_new(status, "traffic", make_traffic(call, vip, &rows, reader.n_silent));
-	put_kernel(json_object_get(status, "traffic"), &call->nodes, &rows.at_hosts);
+	put_kernel(json_object_get(status, "traffic"), vip, &call->nodes, &rows.at_hosts);
 	json_object_set_new(status, "totals", make_totals(&rows));
 	return 0;
 }

@@ -197,11 +197,13 @@ static const struct shape shapes[] = {
 	  "{packets: integer, carried: integer, punts: [{reason: string, packets: integer, text: string}], nodes: integer, "
 	  "nodes_omitted: integer (Those that have no shared uplink, or do not answer)}",
 	  "The packets that the kernel has carried on shared uplinks, and why it left the others to the programs." },
+	{ "VipPath", "{name: string (`mac`, `tunnel` or `mixed`), reason: string}",
+	  "Whether the muxes of shared uplinks reach the VIP's servers by MAC forwarding or in tunnels." },
 	{ "VipTraffic",
 	  "{failing: [VipFinding], notes: [VipFinding], endpoints: [VipEndpointCounts], snat: [{dip: address, "
 	  "...VipVolume, refused: integer}], vm: [{dip: address, ...VipPackets}], "
 	  "hosts_missing: integer, muxes: {over_limits: integer, denied: integer}, no_packets: boolean, "
-	  "kernel?: {muxes?: KernelShare, hosts?: KernelShare}}",
+	  "kernel?: {muxes?: KernelShare, hosts?: KernelShare, path?: VipPath}}",
 	  "The counters of a VIP." },
 	{ 0 },
 };

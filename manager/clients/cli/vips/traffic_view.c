@@ -90,6 +90,9 @@ static void print_kernel(const json_t *kernel)
 		putchar('\n');
 	kernel_view_print(stdout, muxes, "muxes");
 	kernel_view_print(stdout, hosts, "hosts");
+	const json_t *path = json_object_get(kernel, "path");
+	if (path != nullptr)
+		printf("path     %s: %s\n", json_get_text(path, "name"), json_get_text(path, "reason"));
 }
 
 static bool has_volume(const json_t *counts)

@@ -17,3 +17,12 @@ export function kernelCard(share, nodes) {
       ["Share", ({ packets }) => percent(packets / share.packets), "number"],
     ]));
 }
+
+/** @type {Record<string, string>} */
+const PATH_TITLES = { mac: "MAC forwarding", tunnel: "Tunnels", mixed: "MAC forwarding and tunnels" };
+
+/** @param {import("../../data/api.js").Shapes["VipPath"] | undefined} path */
+export function pathCard(path) {
+  if (!path) return null;
+  return card(`Path to the backends: ${PATH_TITLES[path.name] ?? path.name}`, null, h("p", {}, prose(sentence(path.reason))));
+}

@@ -16,7 +16,7 @@ import { recentEvents } from "../events/events.js";
 import { link, links } from "../links.js";
 import { causeOf, firewallOf } from "../nodes/dips.js";
 import { endpoints, isReached, isReduced, reserveText } from "./endpoints.js";
-import { kernelCard } from "./kernel.js";
+import { kernelCard, pathCard } from "./kernel.js";
 import { serversCard } from "./servers.js";
 
 /** @import {Shapes} from "../../data/api.js" */
@@ -159,5 +159,6 @@ export function statusTab(_vip, status) {
   const document = new Poll("/v1/vips/{vip}", () => (status.data?.vm ? { vip: status.data.vip } : null), { isExtra: true });
   return () => loaded(status, (data) =>
     [notices(data), floatingIp(data, address.data, document.data), data.endpoints.length > 0 && figures(data), serversCard(data), charts(data), endpoints(data),
-      kernelCard(data.traffic?.kernel?.muxes, "muxes"), kernelCard(data.traffic?.kernel?.hosts, "hosts"), events()]);
+      kernelCard(data.traffic?.kernel?.muxes, "muxes"), kernelCard(data.traffic?.kernel?.hosts, "hosts"),
+      pathCard(data.traffic?.kernel?.path), events()]);
 }

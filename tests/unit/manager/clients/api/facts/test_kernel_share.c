@@ -59,6 +59,31 @@ START_TEST(a_nodes_share_leaves_its_own_messages_out)
 	            "kernel   carried >99 % of the packets; the rest: order <1 %\n");
 }
 
-SUITE_MAIN("kernel share", a_node_that_counts_no_punts_changes_no_share,
+static void assert_path(uint8_t protocol, struct vip_arrivals arrivals, const char *name, const char *in_reason)
+{
+	struct endpoint endpoint = { .protocol = protocol };
+	const struct vip_config vip = { .n_endpoints = 1, .endpoints = &endpoint };
+	arrivals.counts_punts = true;
+	arrivals.n_packets = 1;
+	json_t *path = kernel_share_make_path(&vip, (struct node_status[]){ {}, { .arrivals = arrivals } }, 2);
+	ck_assert_str_eq(json_string_value(json_object_get(path, "name")), name);
+	ck_assert_ptr_nonnull(strstr(json_string_value(json_object_get(path, "reason")), in_reason));
+	json_decref(path);
+}
+
+START_TEST(a_path_has_a_name_and_a_reason)
+{
+	enum { TCP = 6, UDP = 17 };
+	assert_path(TCP, (struct vip_arrivals){ .n_mac_servers = 3 }, "mac", "3 servers");
+	assert_path(TCP, (struct vip_arrivals){ .n_mac_servers = 2, .n_unanswered_servers = 1 }, "mixed",
+	            "1 server answers");
+	assert_path(TCP, (struct vip_arrivals){ .n_unanswered_servers = 3 }, "tunnel", "3 servers answer no probe");
+	assert_path(TCP, (struct vip_arrivals){}, "tunnel", "its own segment");
+	assert_path(UDP, (struct vip_arrivals){}, "tunnel", "only TCP");
+	const struct node_status dedicated = { .arrivals.n_packets = 9 };
+	ck_assert_ptr_null(kernel_share_make_path(&(struct vip_config){}, &dedicated, 1));
+}
+
+SUITE_MAIN("kernel share", a_path_has_a_name_and_a_reason, a_node_that_counts_no_punts_changes_no_share,
            the_most_frequent_reasons_come_first_even_those_of_a_later_version,
            a_nodes_share_leaves_its_own_messages_out)
