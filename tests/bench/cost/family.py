@@ -22,7 +22,7 @@ class Family:
 
 
 FAMILIES = {
-    4: Family(4, socket.AF_INET, "ip", 20, IPv4Network("10.16.0.0/12"), IPv4Network("198.18.0.0/16"), IPv4Network("10.128.0.0/24"),
+    4: Family(4, socket.AF_INET, "ip", 20, IPv4Network("10.64.0.0/10"), IPv4Network("198.18.0.0/16"), IPv4Network("10.128.0.0/24"),
               IPv4Network("10.1.1.0/24")),
     6: Family(6, socket.AF_INET6, "ip6", 40, IPv6Network("2001:db8:16::/64"), IPv6Network("2001:db8:18::c612:0/112"), IPv6Network("2001:db8:80::a80:0/120"),
               IPv6Network("2001:db8:1:1::/64")),

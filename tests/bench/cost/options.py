@@ -12,6 +12,7 @@ class Variant:
     programs: pathlib.Path
     has_xdp: bool = False
     has_own_nic: bool = False  # the mux of `join --uplink NIC --xdp`, which only the part `packets` measures
+    has_only_tunnels: bool = False  # as across a router
 
 
 @dataclass(frozen=True)

@@ -46,6 +46,8 @@ class MixedLab(lifecycle.Lab):
             if (variant.has_xdp or variant.has_own_nic) and program == "ananta-mux":
                 config["uplink"]["xdp"] = True
                 namespaces.receive_xdp(self.topo, node)
+            if variant.has_only_tunnels:
+                config["uplink"]["mac_forwarding"] = False
             path.write_text(json.dumps(config), encoding="utf-8")
             binaries = str(variant.programs)
         super().start(node, program, binaries)

@@ -85,14 +85,20 @@ def idle_table(figures: Figures) -> Table:
 def counted_table(figures: Figures) -> Table:
     columns = {"balancer: nftables": ("balancer", "nftables"), "IPVS": ("balancer", "ipvs"), "Ananta by tc": ("balancer", "tc"),
                "backend: behind IPVS": ("backend", "ipvs"), "behind Ananta": ("backend", "tc")}
-    return [["instructions for", *columns, "both: Ananta / IPVS"],
-            *([SERVICES[load][0], *(instructions_text(figures[key(load, *who)]) for who in columns.values()), total_text(figures, load, "ipvs")]
+    return [["instructions for", *columns, "both: Ananta / IPVS", "added: Ananta / IPVS", "the same in tunnels"],
+            *([SERVICES[load][0], *(instructions_text(figures[key(load, *who)]) for who in columns.values()), total_text(figures, load, "ipvs"),
+               *(number(added(figures, load, contender) / added(figures, load, "ipvs")) for contender in ("tc", "tunnel"))]
               for load in MAIN_LOADS)]
 
 
 def total(figures: Figures, load: str, contender: str) -> float:
     """The cost of the balancer and of the backend behind it, each by its median."""
     return sum(figures[key(load, side, contender)]["value"].median for side in BOTH_SIDES)
+
+
+def added(figures: Figures, load: str, contender: str) -> float:
+    """The same, less the cost of a server without a balancer."""
+    return total(figures, load, contender) - figures[key(load, "backend", "direct")]["value"].median
 
 
 def total_ratio(figures: Figures, load: str, peer: str) -> float:
@@ -125,7 +131,7 @@ PARTS = [
          {side: functools.partial(side_table, side) for side in COLUMNS} | {"idle": idle_table, "total": total_table},
          rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),
     Part("counted", "their instructions, beside IPVS",
-         functools.partial(measure, f"--counted --family 4 --hooks tc --scale 0.25 --only {' '.join(MAIN_LOADS)}"),
+         functools.partial(measure, f"--counted --family 4 --hooks tc tunnel --scale 0.25 --only {' '.join(MAIN_LOADS)}"),
          {"counted": counted_table}, rounds=3, targets=TARGETS, tools=(*TOOLS, "ipvsadm", "qemu-system-x86_64"), needs_root=True),
     Part("scaling", "the filters on two CPUs against one", functools.partial(measure, "--only scaling"),
          {"scaling": scaling_table}, rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),

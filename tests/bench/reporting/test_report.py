@@ -43,6 +43,7 @@ class Tables(unittest.TestCase):
         values = {("balancer", "tc"): 1, ("backend", "tc"): 8, ("balancer", "ipvs"): 2, ("backend", "ipvs"): 4, ("backend", "direct"): 3}
         figures = {cost.key("requests", *who): {"value": Figure.of([value])} for who, value in values.items()}
         self.assertEqual(cost.total_ratio(figures, "requests", "ipvs"), 1.5)
+        self.assertEqual(cost.added(figures, "requests", "tc") / cost.added(figures, "requests", "ipvs"), 2)
 
     def test_a_range_covers_all_hashes_of_the_routers(self) -> None:
         figures = {survival.key("glb", 2): {name: Figure.of([count]) for name, count in zip(survival.HASHES, (20, 3000, 10))}}
