@@ -94,6 +94,7 @@ ananta_pure_library(model SOURCES
   model/pools/advertisement_rules.c
   model/pools/pool.c
   model/pools/vip_name.c
+  model/priorities.c
   model/qualified_name.c
   model/trust/access.c
   model/trust/grant.c

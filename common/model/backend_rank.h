@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "common/model/vip.h"
+#include "common/model/priorities.h"
 
 enum backend_flaw {
 	FLAW_DRAINED = 1 << 0,
@@ -22,7 +22,7 @@ enum backend_flaw {
 	FLAW_LEFT_OUT = 1 << 8, // by the last leader, for a reason that the mux does not know and that may be a drain
 	FLAW_UNPROVEN = 1 << 9, // its host has just returned, and has not said yet whether it serves
 	FLAW_UNSAFE = 1 << 10, // it is unhealthy, and the VIP does not fail open or the leader has chosen others
-	// Both find this one, by backend_backup_flaw:
+	// Both find this one, by backend_priority_flaw:
 	FLAW_BACKUP = 1 << 11,
 	FLAWS_UNABLE = FLAW_DETACHED | FLAW_CLOSED | FLAW_REVOKED,
 };
@@ -41,11 +41,11 @@ enum backend_rank {
 	RANK_NONE,
 };
 
-// Returns the flaw that a backup with these other flaws has. Only a flawless backup that its endpoint needs has none,
-// so it serves beside the eligible backends and never displaces one.
-static inline uint32_t backend_backup_flaw(uint32_t flaws, bool is_needed)
+// Returns the flaw that a backend with these other flaws has for its priority. Only a flawless backend that the
+// endpoint needs serves beside the first priority, so it never displaces one of those.
+static inline uint32_t backend_priority_flaw(struct priority_choice choice, uint8_t priority, uint32_t flaws)
 {
-	return flaws == 0 && is_needed ? 0 : FLAW_BACKUP;
+	return priority == choice.first || (flaws == 0 && priority <= choice.last) ? 0 : FLAW_BACKUP;
 }
 
 // Returns true if the endpoint's clients lose something when their new packets or connections go to another backend. Its
@@ -53,7 +53,7 @@ static inline uint32_t backend_backup_flaw(uint32_t flaws, bool is_needed)
 static inline bool backend_has_sessions(const struct vip_config *vip, const struct endpoint *e)
 {
 	constexpr uint8_t tcp = 6;
-	return e->protocol != tcp || e->affinity != AFFINITY_NONE || vip->stays_at_holder;
+	return e->protocol != tcp || e->affinity != AFFINITY_NONE || vip->stays_at_holder || priorities_are_fenced(vip, e);
 }
 
 // Returns the first rank that tolerates all of these flaws.

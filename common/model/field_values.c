@@ -282,9 +282,9 @@ static int check_items(const struct field *f, const void *object, struct error *
 	uint32_t n;
 	const char *items = field_items(f, object, &n);
 	if (n > f->most)
-		return error_set(err, ERR_LIMIT, "%s: at most %llu %s%s, got %u", f->name, (unsigned long long)f->most, f->unit,
-		                 field_plural(f), n);
-	for (uint32_t i = 0; field_lists_objects(f) && i < n; i++)
+		return error_set(err, ERR_LIMIT, "%s: at most %llu %s%s, got %u", f->name != nullptr ? f->name : f->member,
+		                 (unsigned long long)f->most, f->unit, field_plural(f), n);
+	for (uint32_t i = 0; f->name != nullptr && field_lists_objects(f) && i < n; i++)
 		if (fields_check(f->record, items + (size_t)i * f->size, err) != 0)
 			return error_prefix(err, "%s[%u].", f->name, i);
 	return 0;

@@ -141,6 +141,13 @@ const struct record prefix_record = { "a prefix", RECORD(prefix_fields) };
 
 static const char no_port[] = "of protocol `any`";
 
+static const struct field_word declined[] = { { "none", 0 }, { nullptr, 0 } };
+
+static bool has_later_priority(const void *dip)
+{
+	return ((const struct endpoint_dip *)dip)->priority != 0;
+}
+
 static const struct field endpoint_dip_fields[] = {
 	{ "dip", .type = FIELD_ADDR, AT(endpoint_dip, dip), .is_required = true, .example = "\"10.1.1.11\"",
 	  .text = "the backend's address, of the VIP's family, or its name" },
@@ -149,11 +156,27 @@ static const struct field endpoint_dip_fields[] = {
 	  .otherwise = "required, unless the endpoint has `ports`, `as_is` or the protocol `any`" },
 	{ "weight", NUMBER(endpoint_dip, weight), 1, LIMIT_WEIGHT, 1, nullptr, "2",
 	  "share of new connections, relative to the other backends" },
+	{ "priority", NUMBER(endpoint_dip, priority), 1, LIMIT_PRIORITY, 0, nullptr, "3",
+	  "the lowest [priority](../guides/endpoints.md#backups) with enough eligible backends gets the new "
+	  "connections",
+	  .otherwise = "1", .is_alternative = true, .feature = FEATURE_PRIORITIES },
 	{ "backup", .type = FIELD_FLAG, AT(endpoint_dip, is_backup), .example = "true", .is_alternative = true,
-	  .text =
-	      "it gets new connections only while [too few other backends](../guides/endpoints.md#backups) are eligible" },
+	  .text = "short for `priority: 2`", .is_replaced = has_later_priority },
+	{ "probe", NUMBER(endpoint_dip, own_probe), 1, LIMIT_OWN_PROBES, .record = &probe_record, .words = declined,
+	  .example = "{\"type\": \"tcp\"}", .text = "its own health check, written like the endpoint's",
+	  .otherwise = "the endpoint's", .is_alternative = true, .feature = FEATURE_PRIORITIES },
 };
-const struct record endpoint_dip_record = { "a DIP", RECORD(endpoint_dip_fields) };
+
+static int complete_endpoint_dip(void *object, uint64_t given, struct error *err)
+{
+	const struct endpoint_dip *d = object;
+	if (d->priority != 0 && field_was_given(&endpoint_dip_record, given, "backup") &&
+	    d->is_backup != (d->priority == 2))
+		return error_set(err, ERR_INVALID,
+		                 "priority: contradicts \"backup\", which means priority 2; remove one of them");
+	return 0;
+}
+const struct record endpoint_dip_record = { "a DIP", RECORD(endpoint_dip_fields), complete_endpoint_dip };
 
 static const struct field_word affinities[] = { { "none", AFFINITY_NONE },
 	                                            { "client", AFFINITY_CLIENT },
@@ -162,8 +185,6 @@ static const struct field_word affinities[] = { { "none", AFFINITY_NONE },
 static const struct field_word balances[] = { { "hash", BALANCE_HASH }, { "load", BALANCE_LOAD }, { nullptr, 0 } };
 
 static const struct field_word all_ports[] = { { "all", 0 }, { nullptr, 0 } };
-
-static const struct field_word declined[] = { { "none", 0 }, { nullptr, 0 } };
 
 static bool has_range(const void *endpoint)
 {
@@ -185,7 +206,10 @@ static const struct field endpoint_fields[] = {
 	{ NUMBER(endpoint, last_port) },
 	{ "dips", LIST(FIELD_LIST, endpoint, dips), 0, LIMIT_DIPS_PER_ENDPOINT, .unit = "DIP",
 	  .record = &endpoint_dip_record, .is_required = true,
-	  .text = "the backends that serve it. With none, new connections are refused" },
+	  .text = "the backends that serve it, where an address may have several ports. With none, new connections are "
+	          "refused" },
+	{ LIST(FIELD_LIST, endpoint, own_probes), 0, LIMIT_OWN_PROBES, .unit = "probe", .record = &probe_record,
+	  .feature = FEATURE_PRIORITIES },
 	{ "as_is", .type = FIELD_FLAG, AT(endpoint, as_is), .example = "true", .is_alternative = true,
 	  .text = "disables translation: the backends get packets for the VIP and its port, and answer from them" },
 	{ "affinity", .type = FIELD_WORD, AT(endpoint, affinity), .words = affinities, .example = "\"client\"",
@@ -204,7 +228,7 @@ static const struct field endpoint_fields[] = {
 	  .is_alternative = true,
 	  .text = "`load`: a busy backend passes a new `tcp` connection to another one that has fewer open connections" },
 	{ "min_backends", NUMBER(endpoint, min_backends), 1, LIMIT_DIPS_PER_ENDPOINT, 0, "DIPs", "2",
-	  "the backups get new connections while fewer other backends than this are eligible", .otherwise = "1",
+	  "the next priority also gets new connections while fewer backends than this are eligible", .otherwise = "1",
 	  .is_alternative = true },
 	{ "slow_start_s", NUMBER(endpoint, slow_start_s), 1, DAY_S, 0, "s", "60",
 	  "the time in which a new or recovered backend ramps up from a fifth of its weight to all of it" },
@@ -292,6 +316,7 @@ static const struct field_word announce_words[] = { { "default", ANNOUNCE_DEFAUL
 	                                                { nullptr, 0 } };
 static const struct field_word serve_words[] = { { "all", false }, { "holder", true }, { nullptr, 0 } };
 static const struct field_word failover_words[] = { { "keep", false }, { "close", true }, { nullptr, 0 } };
+static const struct field_word failback_words[] = { { "auto", false }, { "manual", true }, { nullptr, 0 } };
 static const struct field_word self_source_words[] = { { "link-local", false }, { "vip", true }, { nullptr, 0 } };
 static const struct field_word assign_words[] = { { "never", false }, { "active", true }, { nullptr, 0 } };
 static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { nullptr, 0 } };
@@ -335,7 +360,11 @@ static const struct field vip_fields[] = {
 	  .text = "with `serve: holder`: a tenant's VIPs of one group have the same active server" },
 	{ "on_failover", .type = FIELD_WORD, AT(vip_config, closes_on_failover), .words = failover_words,
 	  .example = "\"close\"",
-	  .text = "if a backend becomes unhealthy or a standby: `keep` its connections, or `close` them" },
+	  .text = "if a backend becomes unhealthy or a standby, or another priority serves: `keep` its connections, or "
+	          "`close` them" },
+	{ "failback", .type = FIELD_WORD, AT(vip_config, has_manual_failback), .words = failback_words,
+	  .example = "\"manual\"", .is_alternative = true, .feature = FEATURE_PRIORITIES,
+	  .text = "`manual`: the priority that serves goes on serving when a better one returns" },
 	{ "self_source", .type = FIELD_WORD, AT(vip_config, calls_itself_as_vip), .words = self_source_words,
 	  .example = "\"vip\"",
 	  .text = "the client address that a server sees if it reaches itself through the VIP: a `link-local` one, or the "

@@ -175,6 +175,12 @@ void fields_destroy(const struct record *record, void *object);
 // Returns true if the document had the field of this name. `given` is the mask that a record's `complete` receives.
 bool field_was_given(const struct record *record, uint64_t given, const char *name);
 
+// Returns true for the field that documents write as a backend's own probe. The struct has only that probe's number.
+static inline bool field_is_own_probe(const struct field *f)
+{
+	return f->type == FIELD_NUMBER && f->record == &probe_record;
+}
+
 // Returns true if the field is a list whose elements documents write as objects, and not as strings.
 static inline bool field_lists_objects(const struct field *f)
 {

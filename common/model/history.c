@@ -47,6 +47,7 @@ void vip_history_destroy(struct vip_history *h)
 		memory_free(e->starts);
 		endpoint_history_free_merged(e);
 		memory_free(e->idle_backups);
+		memory_free(e->idle_instances);
 	}
 	memory_free(h->endpoints);
 	memory_free(h->gone);
@@ -67,8 +68,9 @@ static int clone_endpoint(const struct endpoint_history *from, struct endpoint_h
 	to->idle_backups = NULL;
 	if (from->n_idle_backups > 0)
 		to->idle_backups = memory_copy(from->idle_backups, from->n_idle_backups * sizeof *to->idle_backups);
-	if (to->generations == NULL || to->starts == NULL || endpoint_history_copy_merged(from, to) != 0 ||
-	    (from->n_idle_backups > 0 && to->idle_backups == NULL))
+	to->idle_instances = memory_copy(from->idle_instances, from->n_idle_instances * sizeof *to->idle_instances);
+	if (to->generations == NULL || to->starts == NULL || to->idle_instances == nullptr ||
+	    endpoint_history_copy_merged(from, to) != 0 || (from->n_idle_backups > 0 && to->idle_backups == NULL))
 		return ERR_NO_MEMORY;
 	for (uint32_t g = 0; g < from->n_generations; g++) {
 		const struct generation *old = &from->generations[g];
@@ -139,13 +141,25 @@ static bool bucket_set_equal(const struct bucket_set *a, const struct bucket_set
 	return a->n == b->n && (a->n == 0 || memcmp(a->items, b->items, a->n * sizeof *a->items) == 0);
 }
 
+static int compare_instances(const void *a, const void *b)
+{
+	const struct idle_instance *x = a;
+	const struct idle_instance *y = b;
+	const int order = ip_addr_compare(&x->dip, &y->dip);
+	return order != 0 ? order : (int)x->port - (int)y->port;
+}
+
 static bool endpoint_equal(const struct endpoint_history *a, const struct endpoint_history *b)
 {
 	if (a->port != b->port || a->protocol != b->protocol || a->n_generations != b->n_generations ||
 	    a->is_refusing != b->is_refusing || a->is_down != b->is_down || a->n_starts != b->n_starts)
 		return false;
-	if (a->starts_have_room != b->starts_have_room || a->n_merged != b->n_merged)
+	if (a->starts_have_room != b->starts_have_room || a->n_merged != b->n_merged ||
+	    a->n_idle_instances != b->n_idle_instances)
 		return false;
+	for (uint32_t i = 0; i < a->n_idle_instances; i++)
+		if (compare_instances(&a->idle_instances[i], &b->idle_instances[i]) != 0)
+			return false;
 	for (uint32_t i = 0; i < a->n_merged; i++) {
 		const struct merged_owner *x = &a->merged[i];
 		const struct merged_owner *y = &b->merged[i];
@@ -214,6 +228,15 @@ bool endpoint_history_is_idle_backup(const struct endpoint_history *h, const str
 {
 	return h != NULL &&
 	       sorted_lookup(dip, h->idle_backups, h->n_idle_backups, sizeof *dip, ip_addr_compare_items) != NULL;
+}
+
+bool endpoint_history_serves(const struct endpoint_history *h, const struct endpoint_dip *d)
+{
+	const struct idle_instance key = { d->dip, d->port };
+	if (h == nullptr)
+		return true;
+	return generation_has_dip(endpoint_history_present(h), &d->dip) &&
+	       sorted_lookup(&key, h->idle_instances, h->n_idle_instances, sizeof key, compare_instances) == nullptr;
 }
 
 bool generation_has_dip(const struct generation *g, const struct ip_addr *dip)

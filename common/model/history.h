@@ -74,6 +74,12 @@ static inline bool merged_owner_is_placed(const struct merged_owner *m)
 	return m->buckets.n_buckets != 0;
 }
 
+// A backend that gets no new connections, although another instance of its address does (vip.h).
+struct idle_instance {
+	struct ip_addr dip;
+	uint16_t port;
+};
+
 struct endpoint_history {
 	uint16_t port; // of the VIP
 	uint8_t protocol;
@@ -88,6 +94,8 @@ struct endpoint_history {
 	struct merged_owner *merged; // sorted by DIP
 	uint32_t n_idle_backups;
 	struct ip_addr *idle_backups; // they are eligible but not needed, so a mux may turn to them by itself; sorted
+	uint32_t n_idle_instances;
+	struct idle_instance *idle_instances; // sorted
 };
 
 // Of a VIP. Endpoints that are not in it have one generation: all DIPs of their configuration.
@@ -143,6 +151,11 @@ void endpoint_history_free_merged(struct endpoint_history *h);
 
 // Returns true if the leader has found this backup eligible, but does not need it. `h` may be NULL.
 bool endpoint_history_is_idle_backup(const struct endpoint_history *h, const struct ip_addr *dip);
+
+struct endpoint_dip;
+
+// Returns true if the leader's last decision gives this backend new connections. `h` may be NULL.
+bool endpoint_history_serves(const struct endpoint_history *h, const struct endpoint_dip *d);
 
 // Goes through the members of all generations and the merged owners, so a DIP may come many times. It begins as zeros.
 struct history_walk {

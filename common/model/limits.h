@@ -8,6 +8,10 @@
 #define LIMIT_SNAT_DIPS_PER_VIP 4096
 #define LIMIT_DIPS_PER_VIP 8192 // all endpoints and snat together: one VIP must fit into one message of 1 MiB
 #define LIMIT_WEIGHT 1000
+#define LIMIT_PRIORITY 32
+#define LIMIT_INSTANCES 64 // of one address in an endpoint
+#define LIMIT_OWN_PROBES \
+	64 // the different probes that the backends of a VIP have for themselves, counted in each endpoint
 #define LIMIT_DRAIN_S (30u * 86400)
 #define LIMIT_IDLE_MIN_S 10u // of flows
 #define LIMIT_IDLE_S (30u * 86400)

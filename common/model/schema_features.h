@@ -29,7 +29,10 @@ enum feature_gate {
 	  "walls.other_addresses: all managers must support it") \
 	X(CONNECTION_RULES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
 	  "`affinity_timeout_s`, `max_connections`, `max_client_connections` and `after_drain`", \
-	  "endpoints: all programs must support affinity timeouts, connection limits and `after_drain`")
+	  "endpoints: all programs must support affinity timeouts, connection limits and `after_drain`") \
+	X(PRIORITIES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
+	  "a third `priority`, `failback`, a backend's own `probe`, and an address at several ports", \
+	  "endpoints: all programs must support priorities, the probes of single backends, and an address at several ports")
 
 #define FEATURE_ID(id, ...) FEATURE_##id,
 enum feature {

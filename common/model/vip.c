@@ -4,13 +4,17 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/fields.h"
 #include "common/model/lease.h"
 #include "common/model/limits.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/value_text.h"
 
 enum { PROTOCOL_TCP = 6, PROTOCOL_UDP = 17, PROTOCOL_ANY = 255 };
+
+#define INSTANCE_WORD " to "
 
 void vip_config_destroy(struct vip_config *vip)
 {
@@ -106,7 +110,9 @@ bool overload_policy_parse(const char *name, enum overload_policy *ret_policy)
 
 bool endpoint_has_health(const struct endpoint *e, uint32_t schema)
 {
-	if (e->probe.type != PROBE_NONE || (!schema_replays_before(schema, SCHEMA_SERVICES) && endpoint_is_watched(e)))
+	if (e->probe.type != PROBE_NONE || e->n_own_probes > 0)
+		return true;
+	if (!schema_replays_before(schema, SCHEMA_SERVICES) && endpoint_is_watched(e))
 		return true;
 	return !schema_replays_before(schema, SCHEMA_SEAMS) && e->protocol == PROTOCOL_TCP && !e->ignores_refusals;
 }
@@ -144,6 +150,22 @@ const char *endpoint_key_format(const struct ip_addr *vip, uint8_t protocol, uin
 	return buf;
 }
 
+const char *health_key_format(const struct ip_addr *vip, uint8_t protocol, uint16_t port, uint16_t instance_port,
+                              char *buf)
+{
+	const size_t n = strlen(endpoint_key_format(vip, protocol, port, buf));
+	if (instance_port != 0)
+		text_format(buf + n, NAME_BYTES - n, INSTANCE_WORD "%u", instance_port);
+	return buf;
+}
+
+uint16_t health_key_instance_port(const char *text)
+{
+	const char *word = strstr(text, INSTANCE_WORD);
+	uint64_t port;
+	return word != nullptr && text_parse_u64(word + strlen(INSTANCE_WORD), 1, UINT16_MAX, &port) ? (uint16_t)port : 0;
+}
+
 int endpoint_key_parse(const char *text, struct ip_addr *ret_vip, uint8_t *ret_protocol, uint16_t *ret_port)
 {
 	char copy[NAME_BYTES];
@@ -151,6 +173,8 @@ int endpoint_key_parse(const char *text, struct ip_addr *ret_vip, uint8_t *ret_p
 	uint64_t port;
 	if (!text_copy(copy, sizeof copy, text))
 		return ERR_INVALID;
+	if (health_key_instance_port(copy) != 0)
+		*strstr(copy, INSTANCE_WORD) = '\0';
 	const char *vip = strtok_r(copy, " ", &rest);
 	const char *protocol = strtok_r(NULL, " ", &rest);
 	const char *number = strtok_r(NULL, " ", &rest);
@@ -167,7 +191,10 @@ int endpoint_key_parse(const char *text, struct ip_addr *ret_vip, uint8_t *ret_p
 
 static int compare_endpoint_dips(const void *a, const void *b)
 {
-	return ip_addr_compare(&((const struct endpoint_dip *)a)->dip, &((const struct endpoint_dip *)b)->dip);
+	const struct endpoint_dip *x = a;
+	const struct endpoint_dip *y = b;
+	const int order = ip_addr_compare(&x->dip, &y->dip);
+	return order != 0 ? order : (int)x->port - (int)y->port;
 }
 
 static int compare_endpoints(const void *a, const void *b)
@@ -208,6 +235,30 @@ static int check_port(const struct endpoint *e, uint16_t port, struct error *err
 	return 0;
 }
 
+// An address has one weight in the muxes' tables, which is the sum of its instances'. The backends must be sorted.
+static int validate_instances(const struct endpoint *e, struct error *err)
+{
+	uint32_t first = 0;
+	uint32_t weight = 0;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct endpoint_dip *d = &e->dips[i];
+		if (!ip_addr_equal(&d->dip, &e->dips[first].dip)) {
+			first = i;
+			weight = 0;
+		}
+		weight += d->weight;
+		if (i > first && d[-1].port == d->port)
+			return error_set(err, ERR_INVALID, "dips: %s is listed twice", IP_ADDR_TEXT(&d->dip));
+		if (i - first >= LIMIT_INSTANCES)
+			return error_set(err, ERR_LIMIT, "dips: %s is listed at more than %u ports", IP_ADDR_TEXT(&d->dip),
+			                 LIMIT_INSTANCES);
+		if (weight > LIMIT_WEIGHT)
+			return error_set(err, ERR_LIMIT, "dips: the weights of %s at all its ports add up to more than %u",
+			                 IP_ADDR_TEXT(&d->dip), LIMIT_WEIGHT);
+	}
+	return 0;
+}
+
 static int validate_endpoint_dips(const struct vip_config *vip, struct endpoint *e, struct error *err)
 {
 	for (uint32_t i = 0; i < e->n_dips; i++) {
@@ -228,18 +279,13 @@ static int validate_endpoint_dips(const struct vip_config *vip, struct endpoint 
 			                 e->port, d->port);
 		if (d->is_backup && vip->stays_at_holder)
 			return error_set(err, ERR_INVALID,
-			                 "dips[%u].backup: cannot be combined with `serve: holder`, whose other servers stand by "
+			                 "dips[%u].%s: cannot be combined with `serve: holder`, whose other servers stand by "
 			                 "anyway; name the first choice in \"prefer\"",
-			                 i);
+			                 i, d->priority != 0 ? "priority" : "backup");
 	}
 	if (e->n_dips > 0)
 		qsort(e->dips, e->n_dips, sizeof *e->dips, compare_endpoint_dips);
-	for (uint32_t i = 1; i < e->n_dips; i++) {
-		char text[IP_ADDR_TEXT_BYTES];
-		if (ip_addr_equal(&e->dips[i - 1].dip, &e->dips[i].dip))
-			return error_set(err, ERR_INVALID, "dips: %s is listed twice", ip_addr_format(&e->dips[i].dip, text));
-	}
-	return 0;
+	return validate_instances(e, err);
 }
 
 // Ports are leased in whole ranges, so that each number must fit them.
@@ -335,9 +381,8 @@ static int validate_probe_names(const struct probe *p, struct error *err)
 	return 0;
 }
 
-static int validate_probe(const struct endpoint *e, struct error *err)
+static int validate_probe(const struct endpoint *e, const struct probe *p, struct error *err)
 {
-	const struct probe *p = &e->probe;
 	if (p->type == PROBE_NONE)
 		return 0;
 	if ((p->type == PROBE_HTTP || p->type == PROBE_HTTPS) && validate_http(p, err) != 0)
@@ -353,6 +398,54 @@ static int validate_probe(const struct endpoint *e, struct error *err)
 	if (p->timeout_ms > p->interval_ms)
 		return error_set(err, ERR_INVALID, "probe.timeout_ms: must be 1 to %u (interval_ms), got %u", p->interval_ms,
 		                 p->timeout_ms);
+	return 0;
+}
+
+int endpoint_set_own_probe(struct endpoint *e, struct endpoint_dip *d, const struct probe *probe, struct error *err)
+{
+	uint32_t i = 0;
+	while (i < e->n_own_probes && !fields_equal(&probe_record, &e->own_probes[i], probe))
+		i++;
+	if (i == LIMIT_OWN_PROBES)
+		return error_set(err, ERR_LIMIT, "probe: the backends of a VIP have at most %u different ones",
+		                 LIMIT_OWN_PROBES);
+	if (i == e->n_own_probes) {
+		struct probe *probes = memory_resize(e->own_probes, i + 1, sizeof *probes);
+		if (probes == nullptr)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		e->own_probes = probes;
+		probes[e->n_own_probes++] = *probe;
+	}
+	d->own_probe = (uint8_t)(i + 1);
+	return 0;
+}
+
+static int validate_own_probes(const struct endpoint *e, struct error *err)
+{
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct endpoint_dip *d = &e->dips[i];
+		if (d->own_probe > e->n_own_probes)
+			return error_set(err, ERR_INVALID, "dips[%u].probe: is missing", i);
+		if (d->own_probe == 0 || !endpoint_is_probed(e, d))
+			continue;
+		if (fields_check(&probe_record, endpoint_probe_of(e, d), err) != 0)
+			return error_prefix(err, "dips[%u].probe.", i);
+		if (validate_probe(e, endpoint_probe_of(e, d), err) != 0)
+			return error_prefix(err, "dips[%u].", i);
+	}
+	return 0;
+}
+
+// Renumbers the probes of sorted backends, and drops the unused ones, so that equal endpoints have equal lists.
+static int sort_own_probes(struct endpoint *e, struct error *err)
+{
+	if (e->n_own_probes == 0)
+		return 0;
+	SCOPED_MEMORY struct probe *unsorted = TAKE(e->own_probes);
+	e->n_own_probes = 0;
+	for (struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++)
+		if (d->own_probe != 0)
+			TRY(endpoint_set_own_probe(e, d, &unsorted[d->own_probe - 1], err));
 	return 0;
 }
 
@@ -402,6 +495,7 @@ static int validate_endpoints(struct vip_config *vip, struct error *err)
 {
 	uint64_t n_dips = vip->n_snat_dips;
 	uint64_t n_access = vip->vm.n_access;
+	uint32_t n_own_probes = 0;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint *e = &vip->endpoints[i];
 		if (e->last_port != 0 && (e->protocol == PROTOCOL_ANY || e->last_port < e->port))
@@ -415,12 +509,17 @@ static int validate_endpoints(struct vip_config *vip, struct error *err)
 				err, ERR_INVALID,
 				"endpoints[%u].eject_after: needs a single \"tcp\" port, without a probe or \"passive_health\": false",
 				i);
-		if (validate_endpoint_dips(vip, e, err) != 0 || validate_probe(e, err) != 0 ||
+		if (validate_own_probes(e, err) != 0 || validate_endpoint_dips(vip, e, err) != 0 ||
+		    sort_own_probes(e, err) != 0 || validate_probe(e, &e->probe, err) != 0 ||
 		    validate_balance(vip, e, err) != 0 || access_rules_validate(e->access, e->n_access, &vip->vip, err) != 0)
 			return error_prefix(err, "endpoints[%u].", i);
 		n_dips += e->n_dips;
 		n_access += e->n_access;
+		n_own_probes += e->n_own_probes;
 	}
+	if (n_own_probes > LIMIT_OWN_PROBES)
+		return error_set(err, ERR_LIMIT, "endpoints: the backends of a VIP have at most %u different probes, got %u",
+		                 LIMIT_OWN_PROBES, n_own_probes);
 	if (n_access > LIMIT_ACCESS_RULES_PER_VIP)
 		return error_set(err, ERR_LIMIT, "endpoints: at most %u prefixes in \"allow\" and \"deny\" of a VIP, got %llu",
 		                 LIMIT_ACCESS_RULES_PER_VIP, (unsigned long long)n_access);
@@ -534,6 +633,24 @@ static int validate_naming(struct vip_config *vip, struct error *err)
 	return labels_validate(vip->labels, vip->n_labels, err);
 }
 
+static void settle_probe(struct probe *p)
+{
+	if (p->type == PROBE_NONE)
+		*p = (struct probe){};
+	if (p->type == PROBE_HTTP || p->type == PROBE_HTTPS)
+		return;
+	memset(p->path, 0, sizeof p->path);
+	p->expect_min = p->expect_max = 0;
+}
+
+// The first two priorities are stored as the previous release knows them.
+static void settle_priority(struct endpoint_dip *d)
+{
+	d->is_backup = endpoint_dip_priority(d) > 1;
+	if (d->priority <= 2)
+		d->priority = 0;
+}
+
 // What is not set becomes its default, and what has no meaning 0.
 static void settle(struct vip_config *vip)
 {
@@ -548,18 +665,16 @@ static void settle(struct vip_config *vip)
 	}
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint *e = &vip->endpoints[i];
-		struct probe *p = &e->probe;
 		if (e->last_port == e->port)
 			e->last_port = 0;
 		for (uint32_t k = 0; e->as_is && e->last_port == 0 && k < e->n_dips; k++)
 			if (e->dips[k].port == 0)
 				e->dips[k].port = e->port;
-		if (p->type == PROBE_NONE)
-			*p = (struct probe){ 0 };
-		if (p->type == PROBE_HTTP || p->type == PROBE_HTTPS)
-			continue;
-		memset(p->path, 0, sizeof p->path);
-		p->expect_min = p->expect_max = 0;
+		for (uint32_t k = 0; k < e->n_dips; k++)
+			settle_priority(&e->dips[k]);
+		settle_probe(&e->probe);
+		for (uint32_t k = 0; k < e->n_own_probes; k++)
+			settle_probe(&e->own_probes[k]);
 	}
 }
 
@@ -625,6 +740,9 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 		return error_set(err, ERR_INVALID, "sync_group: must be a name, got \"%s\"", vip->sync_group);
 	if (vip->sync_group[0] != '\0' && !vip->stays_at_holder)
 		return error_set(err, ERR_INVALID, "sync_group: needs `serve: holder`, because otherwise all servers serve");
+	if (vip->has_manual_failback && vip->stays_at_holder)
+		return error_set(err, ERR_INVALID,
+		                 "failback: cannot be combined with `serve: holder`, which fails back only with \"prefer\"");
 	bool has_as_is = false;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		has_as_is |= vip->endpoints[i].as_is;
@@ -660,7 +778,27 @@ uint32_t vip_config_prealloc_ports(const struct vip_config *vip)
 
 const struct endpoint_dip *endpoint_lookup_dip(const struct endpoint *e, const struct ip_addr *dip)
 {
-	return sorted_lookup(dip, e->dips, e->n_dips, sizeof *e->dips, ip_addr_compare_items);
+	const struct endpoint_dip *d = sorted_lookup(dip, e->dips, e->n_dips, sizeof *e->dips, ip_addr_compare_items);
+	while (d != nullptr && d > e->dips && ip_addr_equal(&d[-1].dip, dip))
+		d--;
+	return d;
+}
+
+const struct endpoint_dip *endpoint_lookup_backend(const struct endpoint *e, const struct ip_addr *dip, uint16_t port)
+{
+	const struct endpoint_dip key = { .dip = *dip, .port = port };
+	return sorted_lookup(&key, e->dips, e->n_dips, sizeof key, compare_endpoint_dips);
+}
+
+const struct endpoint_dip *endpoint_lookup_counterpart(const struct endpoint *other, const struct endpoint *e,
+                                                       const struct endpoint_dip *d)
+{
+	if (other == e)
+		return d;
+	const struct endpoint_dip *first = other != nullptr ? endpoint_lookup_dip(other, &d->dip) : nullptr;
+	if (first == nullptr || (!endpoint_dip_is_instance(other, first) && !endpoint_dip_is_instance(e, d)))
+		return first;
+	return endpoint_lookup_backend(other, &d->dip, d->port);
 }
 
 bool vip_config_has_dip(const struct vip_config *vip, const struct ip_addr *dip)

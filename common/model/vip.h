@@ -1,6 +1,6 @@
 // A VIP's configuration, applied as a whole (paper section 3.2.1): endpoints with their DIPs, the SNAT list, or one VM.
 //
-// A vip_config owns its lists. Lists are sorted (endpoints by protocol and port, DIPs by address) by vip_config_validate,
+// A vip_config owns its lists. Lists are sorted (endpoints by protocol and port, backends by address and port) by vip_config_validate,
 // so that equal configurations are equal byte for byte, in whatever order an operator wrote them.
 #pragma once
 
@@ -15,12 +15,20 @@
 #include "common/model/traffic.h"
 #include "common/model/vip_policy.h"
 
+// A backend. An endpoint may list an address at several ports, and those backends are the *instances* of that address.
 struct endpoint_dip {
 	struct ip_addr dip;
 	uint16_t port; // on the DIP; 0 where the endpoint has a range of ports, or its protocol is IP_PROTO_ANY
 	uint16_t weight; // 1 to LIMIT_WEIGHT: share of new connections relative to the other DIPs
-	bool is_backup; // it gets new connections only while its endpoint needs backups (backend_rank.h)
+	bool is_backup; // its priority is not the first one (priorities.h)
+	uint8_t priority; // from 3 on; 0: is_backup tells the first from the second
+	uint8_t own_probe; // its index in the endpoint's own_probes, plus 1; 0: it has the endpoint's probe
 };
+
+static inline uint8_t endpoint_dip_priority(const struct endpoint_dip *d)
+{
+	return d->priority != 0 ? d->priority : (uint8_t)(1 + d->is_backup);
+}
 
 // How agents find out whether a DIP of an endpoint serves.
 enum probe_type {
@@ -95,7 +103,7 @@ struct endpoint {
 	bool answers_from_one_port; // what its DIPs send from other ports is never taken for an answer
 	bool as_is; // its DIPs get the packets with the VIP as their destination, and answer from it
 	uint8_t balance; // enum balance, as operators want it; what holds, the generations say (history.h)
-	uint16_t min_backends; // see endpoint_needs_backups; 0: 1
+	uint16_t min_backends; // further priorities serve while fewer backends are eligible; 0: 1
 	uint32_t slow_start_s; // in which a DIP that joins others comes to its full weight; 0: at once
 	enum affinity affinity; // as operators want it; what holds, the generations say (history.h)
 	uint32_t affinity_timeout_s; // how long a backend keeps a client that has no open connection; 0: not at all
@@ -104,6 +112,8 @@ struct endpoint {
 	struct probe probe;
 	uint32_t n_dips;
 	struct endpoint_dip *dips;
+	uint32_t n_own_probes;
+	struct probe *own_probes; // of single backends; distinct, and in the order of their first use
 	uint32_t n_access;
 	struct access_rule *access; // which sources are answered; none: all
 };
@@ -113,13 +123,42 @@ static inline uint16_t endpoint_last_port(const struct endpoint *e)
 	return e->last_port != 0 ? e->last_port : e->port;
 }
 
-// Returns true if the backups get new connections while `n_eligible` of the endpoint's other DIPs are eligible.
-static inline bool endpoint_needs_backups(const struct endpoint *e, uint32_t n_eligible)
+uint32_t endpoint_count_backups(const struct endpoint *e);
+
+// Returns true if the endpoint lists the address of `d`, which is one of its own backends, at another port too.
+static inline bool endpoint_dip_is_instance(const struct endpoint *e, const struct endpoint_dip *d)
 {
-	return n_eligible == 0 || n_eligible < e->min_backends;
+	return (d > e->dips && ip_addr_equal(&d[-1].dip, &d->dip)) ||
+	       (d + 1 < e->dips + e->n_dips && ip_addr_equal(&d[1].dip, &d->dip));
 }
 
-uint32_t endpoint_count_backups(const struct endpoint *e);
+// Returns the endpoint's next backend if it has the same address as `d`, or else NULL.
+static inline const struct endpoint_dip *endpoint_next_instance(const struct endpoint *e, const struct endpoint_dip *d)
+{
+	return d + 1 < e->dips + e->n_dips && ip_addr_equal(&d[1].dip, &d->dip) ? d + 1 : nullptr;
+}
+
+// Returns the backend's port if it is an instance, and 0 if its address alone names it.
+static inline uint16_t endpoint_instance_port(const struct endpoint *e, const struct endpoint_dip *d)
+{
+	return endpoint_dip_is_instance(e, d) ? d->port : 0;
+}
+
+// Returns the backend's own probe, or else the endpoint's. `d` may be NULL.
+static inline const struct probe *endpoint_probe_of(const struct endpoint *e, const struct endpoint_dip *d)
+{
+	return d != nullptr && d->own_probe != 0 && d->own_probe <= e->n_own_probes ? &e->own_probes[d->own_probe - 1]
+	                                                                            : &e->probe;
+}
+
+static inline bool endpoint_is_probed(const struct endpoint *e, const struct endpoint_dip *d)
+{
+	return endpoint_probe_of(e, d)->type != PROBE_NONE;
+}
+
+// Gives a backend a probe of its own. Fails with ERR_LIMIT or ERR_NO_MEMORY.
+NODISCARD int endpoint_set_own_probe(struct endpoint *e, struct endpoint_dip *d, const struct probe *probe,
+                                     struct error *err);
 
 // Do agents report a DIP that fails its clients? They do for one port without a probe: of UDP by default, of TCP with eject_after.
 bool endpoint_is_watched(const struct endpoint *e);
@@ -208,6 +247,7 @@ struct vip_config {
 	uint8_t announce; // enum announce; store_is_on_segment says what holds
 	bool stays_at_holder; // a mux gives new connections to the backends on its own server, as long as one is usable
 	bool closes_on_failover; // agents end the connections of a backend that has become unhealthy or passive
+	bool has_manual_failback; // the priority that serves goes on serving when a better one returns
 	bool closes_after_drain; // agents end the connections that a drained or removed backend still has after drain_s
 	bool calls_itself_as_vip; // a server that reaches itself through the VIP sees the VIP as the client's address
 	bool assigns_address; // the agent of an active server of an as_is endpoint puts the VIP on an interface
@@ -289,7 +329,14 @@ bool vip_config_has_dip(const struct vip_config *vip, const struct ip_addr *dip)
 
 // NULL when there is none.
 const struct endpoint *vip_config_lookup_endpoint(const struct vip_config *vip, uint8_t protocol, uint16_t port);
-const struct endpoint_dip *endpoint_lookup_dip(const struct endpoint *e, const struct ip_addr *dip);
+const struct endpoint_dip *endpoint_lookup_dip(const struct endpoint *e,
+                                               const struct ip_addr *dip); // its first instance
+const struct endpoint_dip *endpoint_lookup_backend(const struct endpoint *e, const struct ip_addr *dip, uint16_t port);
+
+// Returns the backend of `other` that stands for backend `d` of `e`, or NULL. If both endpoints list the address once,
+// the port may differ. `other` is another version of the endpoint, and may be NULL.
+const struct endpoint_dip *endpoint_lookup_counterpart(const struct endpoint *other, const struct endpoint *e,
+                                                       const struct endpoint_dip *d);
 
 // The endpoint that packets to this port are for, also from the middle of its range; NULL: none.
 const struct endpoint *vip_config_match_endpoint(const struct vip_config *vip, uint8_t protocol, uint16_t port);
@@ -297,6 +344,12 @@ const struct endpoint *vip_config_match_endpoint(const struct vip_config *vip, u
 // What names an endpoint in one text: "203.0.113.10 tcp 80", into NAME_BYTES; and back (ERR_INVALID).
 const char *endpoint_key_format(const struct ip_addr *vip, uint8_t protocol, uint16_t port, char *buf);
 NODISCARD int endpoint_key_parse(const char *text, struct ip_addr *ret_vip, uint8_t *ret_protocol, uint16_t *ret_port);
+
+// Names the health of a backend, in NAME_BYTES: the endpoint's key, and then the port of an instance (0: it is none).
+const char *health_key_format(const struct ip_addr *vip, uint8_t protocol, uint16_t port, uint16_t instance_port,
+                              char *buf);
+// Returns the instance's port in such a name, or 0. endpoint_key_parse reads the rest.
+uint16_t health_key_instance_port(const char *text);
 
 // "tcp", "udp", "any"; NULL for others. And back: 0 for an unknown name.
 const char *protocol_name(uint8_t protocol);

@@ -329,6 +329,8 @@ static size_t history_bytes(const struct vip_history *h)
 			n += 3 * PB_MESSAGE_BYTES + h->endpoints[i].n_merged * (size_t)MEMBER_BYTES;
 		for (uint32_t k = 0; k < h->endpoints[i].n_merged; k++)
 			n += bucket_set_size(&h->endpoints[i].merged[k].buckets) * (size_t)MEMBER_BYTES;
+		if (h->endpoints[i].n_idle_instances > 0)
+			n += 2 * PB_MESSAGE_BYTES + h->endpoints[i].n_idle_instances * (size_t)(2 * 3);
 		if (h->endpoints[i].n_starts > 0)
 			n += 4 * PB_MESSAGE_BYTES + h->endpoints[i].n_starts * (size_t)(MEMBER_BYTES + 10);
 		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)

@@ -142,6 +142,22 @@ static bool fill_merged(struct arena *a, const struct addresses *all, const stru
 	return true;
 }
 
+// Their addresses are members of the present generation.
+static bool fill_idle_instances(struct arena *a, const struct addresses *all, const struct endpoint_history *e,
+                                Ananta__EndpointHistory *pb)
+{
+	pb->n_idle_dip = pb->n_idle_port = e->n_idle_instances;
+	pb->idle_dip = arena_array(a, e->n_idle_instances, sizeof *pb->idle_dip);
+	pb->idle_port = arena_array(a, e->n_idle_instances, sizeof *pb->idle_port);
+	if (pb->idle_dip == nullptr || pb->idle_port == nullptr)
+		return false;
+	for (uint32_t i = 0; i < e->n_idle_instances; i++) {
+		pb->idle_dip[i] = index_of(all, &e->idle_instances[i].dip);
+		pb->idle_port[i] = e->idle_instances[i].port;
+	}
+	return true;
+}
+
 static bool fill_endpoint(struct arena *a, const struct addresses *all, const struct endpoint_history *e,
                           Ananta__EndpointHistory *pb)
 {
@@ -161,6 +177,8 @@ static bool fill_endpoint(struct arena *a, const struct addresses *all, const st
 			return false;
 		pb->generations[g] = &items[g];
 	}
+	if (e->n_idle_instances > 0 && !fill_idle_instances(a, all, e, pb))
+		return false;
 	return (e->n_starts == 0 || fill_starts(a, all, e, pb)) && (e->n_merged == 0 || fill_merged(a, all, e, pb));
 }
 
@@ -394,6 +412,25 @@ static int read_bits(struct reading *r, const ProtobufCBinaryData *bits, struct 
 	return code;
 }
 
+static int read_idle_instances(struct reading *r, const Ananta__EndpointHistory *pb, struct endpoint_history *e)
+{
+	if (pb->n_idle_dip != pb->n_idle_port || pb->n_idle_dip > LIMIT_DIPS_PER_ENDPOINT)
+		return error_set(r->err, ERR_MALFORMED, "%zu idle instances with %zu ports", pb->n_idle_dip, pb->n_idle_port);
+	e->idle_instances = memory_array(pb->n_idle_dip, sizeof *e->idle_instances);
+	if (e->idle_instances == nullptr)
+		return no_memory(r->err);
+	for (size_t i = 0; i < pb->n_idle_dip; i++) {
+		struct idle_instance *idle = &e->idle_instances[e->n_idle_instances++];
+		if (pb->idle_dip[i] >= r->pb->n_addresses || pb->idle_port[i] > UINT16_MAX)
+			return error_set(r->err, ERR_MALFORMED, "an idle instance without an address or a port");
+		TRY(pb_to_addr(&r->pb->addresses[pb->idle_dip[i]], &idle->dip, r->err));
+		idle->port = (uint16_t)pb->idle_port[i];
+		if (!generation_has_dip(endpoint_history_present(e), &idle->dip))
+			return error_set(r->err, ERR_MALFORMED, "an idle instance of no present member");
+	}
+	return 0;
+}
+
 static int read_history(struct reading *r, struct vip_history *h)
 {
 	int code = pb_to_addr(&r->pb->vip, &h->vip, r->err);
@@ -411,6 +448,8 @@ static int read_history(struct reading *r, struct vip_history *h)
 		code = read_endpoint(r, pb, e);
 		if (code == 0 && pb->idle_backups.len > 0)
 			code = read_bits(r, &pb->idle_backups, &e->idle_backups, &e->n_idle_backups);
+		if (code == 0 && pb->n_idle_dip > 0)
+			code = read_idle_instances(r, pb, e);
 	}
 	if (code == 0)
 		code = read_bits(r, &r->pb->gone, &h->gone, &h->n_gone);

@@ -855,9 +855,10 @@ ROWS(status) = {
 RECORD_OF(status, "the status of a node");
 
 ROWS(probe_result) = {
-	{ ADDR(probe_result, dip) },        { ADDR(probe_result, vip) },        { NUMBER(probe_result, protocol) },
-	{ NUMBER(probe_result, port) },     { FLAG(probe_result, is_healthy) }, { TEXT(probe_result, cause) },
-	{ FLAG(probe_result, is_passive) },
+	{ ADDR(probe_result, dip) },        { ADDR(probe_result, vip) },
+	{ NUMBER(probe_result, protocol) }, { NUMBER(probe_result, port) },
+	{ FLAG(probe_result, is_healthy) }, { TEXT(probe_result, cause) },
+	{ FLAG(probe_result, is_passive) }, { NUMBER(probe_result, instance_port) },
 };
 RECORD_OF(probe_result, "a probe result");
 
@@ -1105,7 +1106,9 @@ ROWS(vip_edit) = {
 	{ NUMBER(vip_edit, weight) },
 	{ FLAG(vip_edit, reserves) },
 	{ FLAG(vip_edit, stays_at_holder) },
-	{ NUMBER(vip_edit, role) },
+	{ NUMBER(vip_edit, priority) },
+	{ FLAG(vip_edit, sets_probe) },
+	{ BLOCK(probe, vip_edit, probe) },
 	{ FLAG(vip_edit, sets_open) },
 	{ LIST(FIELD_ARRAY, vip_edit, open), .most = LIMIT_OPEN_PORTS, .record = &open_port_record },
 };

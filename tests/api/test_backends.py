@@ -23,6 +23,8 @@ class Backends(ApiTest):
         self.assertEqual(self.backends()[dip("vm2-1")]["port"], self.backends()[dip("vm1-1")]["port"])
         self.tenant().put(backend, {"weight": 3}, if_match=1, expect=412)
         self.lab.anantactl("vip", "add-backend", self.vip, f"{dip('vm2-1')}:81", "--weight", "3")
+        self.assertEqual(self.tenant().put(backend, {"weight": 2}, expect=422)["field"], "port")
+        self.assertEqual(self.tenant().delete(backend, port=self.backends()[dip("vm1-1")]["port"])["result"], "removed")
         self.assertEqual(self.backends()[dip("vm2-1")], {"dip": dip("vm2-1"), "port": 81, "weight": 3})
         self.assertEqual(self.tenant().put(f"{self.path}/backends/{dip('vm1-2')}", expect=422)["field"], "port")
         self.assertEqual(self.tenant().delete(backend, endpoint="absent", expect=422)["field"], "endpoint")

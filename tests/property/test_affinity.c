@@ -38,8 +38,9 @@ static struct vip_config *random_vip(unsigned *seed, bool is_ip6)
 		e->dips = memory_array(N_DIPS, sizeof *e->dips);
 		for (uint32_t k = 0; k < N_DIPS; k++)
 			if (k == 0 || pick(seed, 2) == 0)
-				e->dips[e->n_dips++] =
-					(struct endpoint_dip){ addr_of(is_ip6, 1, k), 8080, (uint16_t)(1 + pick(seed, 3)), false };
+				e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = addr_of(is_ip6, 1, k),
+					                                          .port = 8080,
+					                                          .weight = (uint16_t)(1 + pick(seed, 3)) };
 	}
 	ck_assert_int_eq(vip_config_validate(v, NULL), 0);
 	return v;

@@ -60,8 +60,9 @@ static void put(const char *document, uint32_t first, uint32_t n)
 	for (struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
 		e->dips = memory_resize(e->dips, n, sizeof *e->dips);
 		for (e->n_dips = 0; e->n_dips < n; e->n_dips++)
-			e->dips[e->n_dips] =
-				(struct endpoint_dip){ dip_of(first + e->n_dips), 80, (uint16_t)(1 + random64() % 1000), false };
+			e->dips[e->n_dips] = (struct endpoint_dip){ .dip = dip_of(first + e->n_dips),
+				                                        .port = 80,
+				                                        .weight = (uint16_t)(1 + random64() % 1000) };
 	}
 	ck_assert_int_eq(cluster_state_apply(&state, &command, &result, NULL), 0);
 	apply_result_fini(&result);

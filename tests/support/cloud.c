@@ -223,8 +223,9 @@ struct change cloud_put_vip(const struct cloud *c, uint32_t vip, bool is_ip6, ui
 	e->dips = allocate(n, sizeof *e->dips);
 	v->snat_dips = allocate(v->n_snat_dips, sizeof *v->snat_dips);
 	for (uint32_t i = 0; i < n; i++)
-		e->dips[i] = (struct endpoint_dip){ dip_of(c, cloud_vm(c, vip * n + i), is_ip6), SERVER_PORT,
-			                                i == 0 ? weight : 1, false };
+		e->dips[i] = (struct endpoint_dip){ .dip = dip_of(c, cloud_vm(c, vip * n + i), is_ip6),
+			                                .port = SERVER_PORT,
+			                                .weight = i == 0 ? weight : 1 };
 	for (uint32_t i = 0; i < v->n_snat_dips; i++)
 		v->snat_dips[i] = e->dips[i].dip;
 	CHECK(vip_config_validate(v, NULL) == 0);

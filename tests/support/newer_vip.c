@@ -38,7 +38,7 @@ static void put_dip(struct bytes *endpoint, uint8_t last_byte)
 	put_varint(&dip, 2, 8080);
 	put_varint(&dip, 3, 1);
 	if (last_byte == 12)
-		put_varint(&dip, 900, 7);
+		put_varint(&dip, 2000, 7);
 	put_bytes(endpoint, 4, dip.data, dip.n);
 }
 
@@ -57,10 +57,10 @@ static void put_endpoint(struct bytes *vip, uint16_t port, bool is_reversed)
 		put_varint(&probe, 7, 1000);
 		put_varint(&probe, 8, 2);
 		put_varint(&probe, 9, 2);
-		put_bytes(&probe, 901, "often", 5);
+		put_bytes(&probe, 2001, "often", 5);
 		put_bytes(&endpoint, 5, probe.data, probe.n);
-		put_bytes(&endpoint, 902, "", 0);
-		put_varint(&endpoint, 903, 1ULL << 40);
+		put_bytes(&endpoint, 2002, "", 0);
+		put_varint(&endpoint, 2003, 1ULL << 40);
 	}
 	put_bytes(vip, 3, endpoint.data, endpoint.n);
 }
@@ -75,7 +75,7 @@ struct vip_config *newer_vip(bool is_reversed)
 	put_bytes(&vip, 2, "shop", 4);
 	put_endpoint(&vip, is_reversed ? 443 : 80, is_reversed);
 	put_endpoint(&vip, is_reversed ? 80 : 443, is_reversed);
-	put_bytes(&vip, 904, "of a later version", 18);
+	put_bytes(&vip, 2004, "of a later version", 18);
 	put_bytes(&change, 2, vip.data, vip.n);
 	put_bytes(&command, 1, change.data, change.n);
 	CHECK(command_decode(command.data, command.n, &decoded, &(struct error){ 0 }) == 0 && decoded.changes.n == 1);

@@ -156,12 +156,46 @@ static void read_listed_name(struct json_reader *r, const struct field *f, const
 		json_reader_fail(r, f->name, "a name has at most %d characters", f->size - 1);
 }
 
-static void read_object(struct json_reader *parent, const struct field *f, uint32_t i, json_t *object, void *to)
+// Reads a block that the document gives as a word, such as "none", which leaves it unset. Returns false for any other
+// value.
+static bool read_declined_block(struct json_reader *r, const struct field *f)
+{
+	char word[NAME_BYTES];
+	const char *text = f->record != nullptr ? json_string_value(json_object_get(r->object, f->name)) : nullptr;
+	if (text == nullptr || f->words == nullptr || field_word_parse(f->words, text) == nullptr)
+		return false;
+	json_reader_string(r, f->name, word, sizeof word);
+	return true;
+}
+
+static void read_own_probe(struct json_reader *r, const struct field *f, struct endpoint *e, struct endpoint_dip *d)
+{
+	struct probe probe = {};
+	if (!read_declined_block(r, f)) {
+		json_t *object = json_reader_object(r, f->name, false);
+		if (object == nullptr)
+			return;
+		struct json_reader block;
+		char path[JSON_PATH_BYTES];
+		json_reader_init(&block, object, json_reader_path(r, f->name, -1, path), r->err);
+		fields_json_read(&block, &probe_record, &probe);
+		(void)!json_reader_finish(&block); // `r` shares the error
+	}
+	if (r->err->code == 0 && endpoint_set_own_probe(e, d, &probe, r->err) != 0)
+		error_prefix(r->err, "%s", r->path);
+}
+
+// Reads an element of a list of `owner` into `to`.
+static void read_object(struct json_reader *parent, const struct field *f, uint32_t i, void *owner, void *to)
 {
 	struct json_reader r;
 	char path[JSON_PATH_BYTES];
+	json_t *object = json_array_get(json_object_get(parent->object, f->name), i);
 	json_reader_init(&r, object, json_reader_path(parent, f->name, (int)i, path), parent->err);
 	fields_json_read(&r, f->record, to);
+	for (uint32_t k = 0; k < f->record->n_fields; k++)
+		if (field_is_own_probe(&f->record->fields[k]))
+			read_own_probe(&r, &f->record->fields[k], owner, to);
 	(void)!json_reader_finish(&r); // the parent shares the error
 }
 
@@ -191,7 +225,7 @@ static void read_list(struct json_reader *r, const struct field *f, void *to)
 	for (uint32_t i = 0; i < n && r->err->code == 0; i++) {
 		char *item = items + (size_t)i * f->size;
 		if (field_lists_objects(f))
-			read_object(r, f, i, json_array_get(list, i), item);
+			read_object(r, f, i, to, item);
 		else if (f->record == &name_record)
 			read_listed_name(r, f, list, i, item);
 		else
@@ -273,18 +307,6 @@ static void enter_group(struct json_reader *r, struct group *g, const char *name
 		json_reader_init(&g->reader, object, json_reader_path(r, name, -1, path), r->err);
 }
 
-// Reads a block that the document gives as a word, such as "none", which leaves it unset. Returns false for any other
-// value.
-static bool read_declined_block(struct json_reader *r, const struct field *f)
-{
-	char word[NAME_BYTES];
-	const char *text = f->type == FIELD_BLOCK ? json_string_value(json_object_get(r->object, f->name)) : nullptr;
-	if (text == nullptr || f->words == nullptr || field_word_parse(f->words, text) == nullptr)
-		return false;
-	json_reader_string(r, f->name, word, sizeof word);
-	return true;
-}
-
 void fields_json_read(struct json_reader *r, const struct record *record, void *to)
 {
 	struct group g = {};
@@ -292,7 +314,7 @@ void fields_json_read(struct json_reader *r, const struct record *record, void *
 	fields_set_defaults(record, to);
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
-		if (f->name == nullptr || read_declined_block(r, f))
+		if (f->name == nullptr || field_is_own_probe(f) || read_declined_block(r, f))
 			continue;
 		enter_group(r, &g, f->type == FIELD_BLOCK ? f->name : f->group);
 		if (g.name != nullptr && !g.is_there)
@@ -397,6 +419,16 @@ static json_t *make_element(const struct field *f, const char *item)
 	return object;
 }
 
+static void put_own_probe(json_t *backend, const struct endpoint *e, const struct endpoint_dip *d)
+{
+	if (d->own_probe == 0)
+		return;
+	json_t *probe = json_pack("{s:s}", "type", probe_type_name(endpoint_probe_of(e, d)->type));
+	if (endpoint_is_probed(e, d))
+		fields_json_put(probe, &probe_record, endpoint_probe_of(e, d));
+	json_object_set_new(backend, "probe", probe);
+}
+
 static json_t *make_list(const struct field *f, const void *from)
 {
 	uint32_t n;
@@ -407,6 +439,8 @@ static json_t *make_list(const struct field *f, const void *from)
 		bool is_rule = f->type == FIELD_ALLOW || f->type == FIELD_DENY;
 		if (!is_rule || ((const struct access_rule *)item)->allows == (f->type == FIELD_ALLOW))
 			json_array_append_new(list, make_element(f, item));
+		if (f->record == &endpoint_dip_record)
+			put_own_probe(json_array_get(list, i), from, (const struct endpoint_dip *)item);
 	}
 	if (json_array_size(list) > 0 || f->is_shown || (f->is_required && f->least == 0))
 		return TAKE(list);
@@ -444,7 +478,7 @@ json_t *field_json_make(const struct field *f, const void *from)
 {
 	const struct field_word *word;
 	const char *at = (const char *)from + f->offset;
-	if (f->is_replaced != nullptr && f->is_replaced(from))
+	if (field_is_own_probe(f) || (f->is_replaced != nullptr && f->is_replaced(from)))
 		return nullptr;
 	switch (f->type) {
 	case FIELD_NUMBER: return make_number(f, field_number(f, from));

@@ -14,6 +14,18 @@ static bool has_connection_rules(const struct vip_config *vip)
 	return vip->closes_after_drain;
 }
 
+static bool uses_priorities(const struct vip_config *vip)
+{
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+		if (e->n_own_probes > 0)
+			return true;
+		for (const struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++)
+			if (d->priority != 0 || d->own_probe != 0 || endpoint_dip_is_instance(e, d))
+				return true;
+	}
+	return vip->has_manual_failback;
+}
+
 bool feature_is_used(enum feature f, const struct change *c)
 {
 	// The previous release cannot even read the deletion of an object of a new kind.
@@ -27,6 +39,8 @@ bool feature_is_used(enum feature f, const struct change *c)
 		return c->key.kind == OBJECT_VIP && c->vip->vm.n_open > 0;
 	if (f == FEATURE_CONNECTION_RULES)
 		return c->key.kind == OBJECT_VIP && has_connection_rules(c->vip);
+	if (f == FEATURE_PRIORITIES)
+		return c->key.kind == OBJECT_VIP && uses_priorities(c->vip);
 	if (c->key.kind == OBJECT_QUOTA)
 		return f == FEATURE_OPERATOR_RULES && c->quota.n_exempt > 0;
 	if (c->key.kind != OBJECT_SETTINGS)

@@ -29,6 +29,6 @@ struct object_key probe_result_key(const struct probe_result *result)
 {
 	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, &result->dip);
 	if (!probe_result_is_of_port(result))
-		endpoint_key_format(&result->vip, result->protocol, result->port, key.name);
+		health_key_format(&result->vip, result->protocol, result->port, result->instance_port, key.name);
 	return key;
 }

@@ -12,6 +12,7 @@ struct probe_result {
 	struct ip_addr vip;
 	uint8_t protocol;
 	uint16_t port; // of the VIP
+	uint16_t instance_port; // endpoint_instance_port
 	bool is_healthy;
 	bool is_passive; // no probe says so, but what the VM answers its clients (endpoint_is_watched)
 	bool is_outlier; // the leader's own verdict (manager/core/health/outliers.h), which is never on the wire

@@ -590,6 +590,18 @@ const struct store_mark *store_lookup_unhealthy(const struct store *s, const str
 	return lookup(s, &key);
 }
 
+// A view without a leader has marks only for whole addresses.
+const struct store_mark *store_lookup_backend_health(const struct store *s, const struct ip_addr *vip,
+                                                     const struct endpoint *e, const struct endpoint_dip *d)
+{
+	const struct store_mark *of_address = store_lookup_unhealthy(s, &d->dip, vip, e);
+	if (of_address != nullptr || s->unhealthy.n == 0 || !endpoint_dip_is_instance(e, d))
+		return of_address;
+	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, &d->dip);
+	health_key_format(vip, e->protocol, e->port, d->port, key.name);
+	return lookup(s, &key);
+}
+
 static bool rule_admits(const struct group_rule *rule, const struct endpoint *e, const struct endpoint_dip *d)
 {
 	const struct traffic *t = &rule->traffic;

@@ -177,6 +177,10 @@ struct endpoint;
 const struct store_mark *store_lookup_unhealthy(const struct store *s, const struct ip_addr *dip,
                                                 const struct ip_addr *vip, const struct endpoint *e);
 
+// Likewise for one of the endpoint's own backends, which may be an instance.
+const struct store_mark *store_lookup_backend_health(const struct store *s, const struct ip_addr *vip,
+                                                     const struct endpoint *e, const struct endpoint_dip *d);
+
 // Do the DIP's security groups keep all clients from this endpoint? One open port of a range is enough to say no, and so is a group that the
 // store lacks.
 bool store_groups_block(const struct store *s, const struct endpoint *e, const struct endpoint_dip *d);

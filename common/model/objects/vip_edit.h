@@ -13,8 +13,6 @@ enum vip_edit_kind {
 	VIP_EDIT_SERVE,
 };
 
-enum vip_edit_role : uint8_t { VIP_EDIT_ROLE_STAYS, VIP_EDIT_PRIMARY, VIP_EDIT_BACKUP }; // the numbers are on the wire
-
 struct vip_edit {
 	struct ip_addr vip;
 	uint32_t kind; // enum vip_edit_kind
@@ -37,9 +35,11 @@ struct vip_edit {
 	bool reserves; // VIP_EDIT_TAKE: the VIP stays, and becomes a reserved one
 	// Of a backend:
 	char endpoint[NAME_BYTES]; // "": all endpoints
-	uint16_t port; // 0: it stays, or is that of the endpoint's other DIPs
+	uint16_t port; // 0: the address names the backend, and a new one gets the port of the others
 	uint16_t weight; // 0: it stays, or is 1
-	enum vip_edit_role role;
+	uint8_t priority; // likewise
+	bool sets_probe; // the backend gets `probe` as its own
+	struct probe probe;
 };
 
 static inline bool vip_edit_is_of_backend(const struct vip_edit *edit)

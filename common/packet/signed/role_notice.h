@@ -22,7 +22,7 @@ enum backend_role : uint8_t {
 	BACKEND_ROLE_SERVING, // the mux gives it new connections
 	BACKEND_ROLE_UNUSED, // the mux gives them to others, or refuses them
 	BACKEND_ROLE_STANDBY, // the datagrams of its clients go elsewhere, too
-	BACKEND_ROLE_REPLACED, // another server holds the VIP, and not only during a restart
+	BACKEND_ROLE_REPLACED, // another priority serves, or another server holds the VIP for longer than a restart
 	BACKEND_ROLES,
 };
 

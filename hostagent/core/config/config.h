@@ -110,19 +110,20 @@ struct agent_endpoint {
 	struct addr_ref vip;
 	struct addr_ref dip;
 	be16 vip_port; // of a range the first one
-	be16 dip_port; // likewise; but 0 in struct agent_service
+	be16 dip_port; // likewise; but 0 in struct agent_service. In the table by VIP, that of the main instance
 	union {
 		struct {
 			uint32_t protocol : 8;
-			uint32_t : 21;
+			uint32_t : 20;
+			uint32_t has_priorities : 1; // its address has instances, or may be fenced; not in the table by DIP:port
 			uint32_t balances_load : 1; // the scalar path decides its SYNs; not in the table by DIP:port
 			uint32_t as_is : 1; // it does not use the DIP's port, so the table by DIP:port lacks it
 			uint32_t
 				keeps_clients : 1; // it has client affinity (hostagent/core/flows/client_flows.h); not in the table by DIP:port
 		};
 		struct {
-			uint32_t : 29;
-			uint32_t has_scalar_syns : 2; // balances_load and as_is, for one comparison
+			uint32_t : 28;
+			uint32_t has_scalar_syns : 3; // has_priorities, balances_load and as_is, for one comparison
 		};
 		struct {
 			uint32_t : 8;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/priorities.h"
 #include "hostagent/core/config/config_build.h"
 
 // ---- endpoints ----
@@ -47,7 +48,7 @@ static void count_user(struct config_build *b, const struct agent_endpoint *e, i
 		map_remove(MAP_OF(&services, m), (uint32_t)(service - m->slots));
 }
 
-static void count_endpoint(struct config_build *b, const struct agent_service *service, int by)
+static void count_endpoint(struct config_build *b, const struct agent_service *service, bool is_main, int by)
 {
 	struct agent_endpoint named = service->endpoint;
 	const struct agent_endpoint *e = &named;
@@ -58,6 +59,8 @@ static void count_endpoint(struct config_build *b, const struct agent_service *s
 		count_user(b, e, by);
 	b->config->n_as_is += e->as_is ? (uint32_t)by : 0;
 	config_count_service(b, service, by);
+	if (!is_main)
+		return;
 	if (by > 0) {
 		config_note(b, map_insert(MAP_OF(&endpoints, m), e));
 		return;
@@ -77,8 +80,29 @@ static struct access_list *access_of(struct config_build *b, const struct endpoi
 	return access;
 }
 
-static void count_dips(struct config_build *b, const struct ip_addr *vip, const struct endpoint *endpoint, int by)
+// The filters carry the flows of one instance of an address. That is the heaviest one of those that serve or would.
+static const struct endpoint_dip *find_main_instance(const struct endpoint *e, const struct endpoint_history *h,
+                                                     const struct ip_addr *dip)
 {
+	const uint8_t priority = priorities_of_address(e, h, dip);
+	const struct endpoint_dip *best = nullptr;
+	uint32_t best_score = 0;
+	for (const struct endpoint_dip *d = endpoint_lookup_dip(e, dip); d != nullptr; d = endpoint_next_instance(e, d)) {
+		const uint32_t score = d->weight + (endpoint_history_serves(h, d) ? LIMIT_WEIGHT : 0u);
+		if (endpoint_dip_priority(d) == priority && score > best_score) {
+			best = d;
+			best_score = score;
+		}
+	}
+	return best;
+}
+
+static void count_dips(struct config_build *b, const struct vip_config *config, const struct endpoint *endpoint,
+                       const struct vip_history *history, int by)
+{
+	const struct ip_addr *vip = &config->vip;
+	const struct endpoint_history *h = vip_history_lookup(history, endpoint->protocol, endpoint->port);
+	const bool is_fenced = priorities_are_fenced(config, endpoint);
 	struct access_list *access = NULL;
 	for (uint32_t i = 0; b->code == 0 && i < endpoint->n_dips; i++) {
 		const struct endpoint_dip *dip = &endpoint->dips[i];
@@ -95,6 +119,8 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 		e.as_is = endpoint->as_is;
 		e.keeps_clients = endpoint->affinity == AFFINITY_CLIENT;
 		e.balances_load = endpoint->balance == BALANCE_LOAD;
+		const bool is_instance = endpoint_dip_is_instance(endpoint, dip);
+		e.has_priorities = is_instance || is_fenced;
 		if (access == NULL)
 			access = access_of(b, endpoint, by);
 		const struct agent_service service = { .endpoint = e,
@@ -102,7 +128,7 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 			                                   .last_port = endpoint->last_port,
 			                                   .follows_answers = !endpoint->answers_from_one_port };
 		if (b->code == 0)
-			count_endpoint(b, &service, by);
+			count_endpoint(b, &service, !is_instance || find_main_instance(endpoint, h, &dip->dip) == dip, by);
 	}
 	access_list_unref(access);
 }
@@ -214,7 +240,7 @@ void config_count_vip(struct config_build *b, const struct vip_config *vip, cons
 	if (vip == NULL)
 		return;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		count_dips(b, &vip->vip, &vip->endpoints[i], by);
+		count_dips(b, vip, &vip->endpoints[i], history, by);
 		config_count_range(b, &vip->vip, &vip->endpoints[i], by);
 	}
 	if (vip->snat.as_is)

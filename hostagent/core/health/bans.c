@@ -8,10 +8,11 @@ enum service_port service_port_of(const struct store *store, const struct listen
 	const struct vip_config *vip = store_lookup_vip(store, &key->vip);
 	const struct endpoint *e = vip != nullptr ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : nullptr;
 	const struct endpoint_dip *d = e != nullptr ? endpoint_lookup_dip(e, &key->dip) : nullptr;
-	if (d == nullptr || e->last_port != 0)
+	if (d == nullptr || e->last_port != 0 || endpoint_dip_is_instance(e, d))
 		return SERVICE_PORT_UNKNOWN;
 	const struct listener wanted = { e->as_is ? key->vip : key->dip, d->port != 0 ? d->port : e->port, e->protocol };
-	if (e->probe.type != PROBE_NONE && (e->probe.port == 0 || e->probe.port == wanted.port))
+	const struct probe *probe = endpoint_probe_of(e, d);
+	if (probe->type != PROBE_NONE && (probe->port == 0 || probe->port == wanted.port))
 		return SERVICE_PORT_OPEN;
 	if (listeners == nullptr || !dip_info_is_machine(store_lookup_dip(store, &key->dip)))
 		return SERVICE_PORT_UNKNOWN;

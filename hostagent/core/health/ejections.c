@@ -102,9 +102,10 @@ static bool holder_fails(const struct ejection_facts *facts, const struct endpoi
 {
 	if (f->span_s < HOLDER_SPAN_S || (f->report.has_ever_served && !f->report.hits_served_client))
 		return false;
-	if (e->probe.type == PROBE_NONE)
+	const struct probe *probe = endpoint_probe_of(e, endpoint_lookup_dip(e, &f->report.key.dip));
+	if (probe->type == PROBE_NONE)
 		return true;
-	const uint64_t round_us = (e->probe.interval_ms * 11ull / 10 + e->probe.timeout_ms) * 1000;
+	const uint64_t round_us = (probe->interval_ms * 11ull / 10 + probe->timeout_ms) * 1000;
 	const uint64_t begun_us = (f->report.age_s + REPORT_LAG_S) * SECOND_US + TRAFFIC_DEADLINE_MS * 1000ull;
 	if (f->span_s * SECOND_US < round_us)
 		return false;
@@ -182,6 +183,9 @@ bool ejections_on_failure(struct ejections *e, const struct ejection_facts *fact
 	const struct vip_config *vip = store_lookup_vip(facts->store, &key->vip);
 	const struct endpoint *endpoint = endpoint_of(vip, key);
 	if (endpoint == nullptr || !fails_all_clients(&f->report))
+		return false;
+	const struct endpoint_dip *listed = endpoint_lookup_dip(endpoint, &key->dip);
+	if (listed != nullptr && endpoint_dip_is_instance(endpoint, listed)) // the evidence does not say which one fails
 		return false;
 	const enum service_port port = service_port_of(facts->store, facts->listeners, key);
 	const bool is_dead = endpoint_is_watched(endpoint) && watched_service_fails(endpoint, f, port);

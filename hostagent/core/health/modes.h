@@ -1,6 +1,7 @@
 // Decides the mode of each local backend, from the muxes' notices and its health (docs/internals/passive-backends.md).
 //
 // Notices are soft state. Without any, a backend is active, unless the mux of its own server has fallen silent.
+// Notices name addresses. The agent chooses among the instances of an address (docs/internals/priorities.md).
 // Pure; the control thread's.
 #pragma once
 
@@ -9,7 +10,7 @@
 #include "hostagent/core/config/config_change.h"
 #include "hostagent/core/health/passive.h"
 
-#define MODES_SERVING_US 1500000u // for which BACKEND_ROLE_SERVING holds
+#define MODES_SERVING_US 1500000u // for which BACKEND_ROLE_SERVING holds, and a fence
 #define MODES_SILENCE_US 2000000u // after which the own mux counts as stopped
 #define MODES_NOTICE_US 3000000u // for which other roles hold. A standby whose mux stops thus stays one without a gap
 #define MODES_USERS 2 // enough to know whether another mux remains when one leaves
@@ -23,19 +24,26 @@ struct mode_user {
 struct mode_state {
 	struct mono_time since;
 	struct mode_user users[MODES_USERS]; // the muxes that give it new connections
+	struct mode_user fencers[MODES_USERS]; // those that give them to another priority
 	struct mono_time until[BACKEND_ROLES]; // of the other roles
 	enum backend_mode mode;
 	struct mono_time changed; // when it got that mode
+	uint16_t share; // as in the workers' table
 };
 
+// An address has an entry, which is followed by one for each of its instances.
 struct mode_entry {
 	struct role_subject subject;
+	uint16_t instance_port; // 0: it is the address's entry
+	uint16_t weight; // of an instance
+	uint8_t priority; // of an instance; else priorities_of_address
 	struct ip_addr dip;
 	bool stays_at_holder;
 	bool closes_on_failover;
+	bool may_be_fenced; // priorities_are_fenced
 	bool is_machine;
 	bool assigns_address; // the machine has the VIP on an interface while the backend is active
-	bool is_out; // of the present generation
+	bool is_out; // the leader gives it no new connections
 	struct mode_state state;
 };
 
@@ -49,7 +57,7 @@ struct modes_handler {
 struct modes {
 	uint32_t n;
 	uint32_t capacity;
-	struct mode_entry *items; // by subject
+	struct mode_entry *items; // by subject and instance
 	bool needs_own_mux; // the host has a mux, and the site has another one
 	bool has_changed; // the workers' table is out of date; the caller clears it
 	struct mono_time started; // since when notices can arrive; the caller sets it

@@ -1,7 +1,7 @@
 #include "hostagent/core/health/reports.h"
 
-#include "common/model/history.h"
 #include "common/model/objects/machine.h"
+#include "common/model/priorities.h"
 
 struct round {
 	const struct report_facts *facts;
@@ -24,6 +24,14 @@ static bool is_recorded_as_serving(const struct store *store, const struct traff
 	return !vip_history_is_down(vip, h) && (h == nullptr || generation_has_dip(endpoint_history_present(h), &key->dip));
 }
 
+// Returns true if a mux without a leader fences other backends only when it hears that this one serves.
+static bool may_fence_others(const struct store *store, const struct traffic_key *key)
+{
+	const struct vip_config *vip = store_lookup_vip(store, &key->vip);
+	const struct endpoint *e = vip != nullptr ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : nullptr;
+	return e != nullptr && priorities_are_fenced(vip, e);
+}
+
 // Reports one backend, unless the muxes need not hear of it. Without a leader a mux may try a backend that the last
 // one has left out, so it must hear of every failure.
 static void report_backend(struct round *r, const struct traffic_key *key, enum probe_verdict verdict)
@@ -36,11 +44,47 @@ static void report_backend(struct round *r, const struct traffic_key *key, enum 
 	if (verdict == PROBE_UNKNOWN && !is_ejected && !f->has_booted)
 		return;
 	const bool serves = verdict == PROBE_HEALTHY && !is_ejected;
-	const bool is_needed = serves != is_recorded_as_serving(f->store, key) || (!serves && !f->probes->is_up);
+	const bool is_needed = serves != is_recorded_as_serving(f->store, key) ||
+	                       (!f->probes->is_up && (!serves || may_fence_others(f->store, key)));
 	if (!is_needed && (!is_asked || r->n_confirmed++ >= REPORTS_CONFIRMED_MAX))
 		return;
 	r->n_reported++;
 	r->report(key, serves, r->user);
+}
+
+static bool has_probed_instance(const struct endpoint *e, const struct endpoint_dip *d)
+{
+	for (; d != nullptr; d = endpoint_next_instance(e, d))
+		if (endpoint_is_probed(e, d))
+			return true;
+	return false;
+}
+
+// Muxes know only addresses. One serves if any instance does that has the priority by which they rank the address.
+static enum probe_verdict find_verdict_of_instances(const struct report_facts *f, struct probe_endpoint key)
+{
+	const struct vip_config *vip = store_lookup_vip(f->store, &key.vip);
+	const struct endpoint *e = vip != nullptr ? vip_config_lookup_endpoint(vip, key.protocol, key.port) : nullptr;
+	if (e == nullptr)
+		return PROBE_UNKNOWN;
+	const struct vip_history *history = store_lookup_history(f->store, &key.vip);
+	const uint8_t priority = priorities_of_address(e, vip_history_lookup(history, e->protocol, e->port), &key.dip);
+	enum probe_verdict best = PROBE_UNHEALTHY;
+	for (const struct endpoint_dip *d = endpoint_lookup_dip(e, &key.dip); d != nullptr;
+	     d = endpoint_next_instance(e, d)) {
+		key.instance_port = d->port;
+		const enum probe_verdict verdict =
+			endpoint_is_probed(e, d) ? probes_find_verdict(f->probes, &key) : PROBE_HEALTHY;
+		if (endpoint_dip_priority(d) == priority && verdict != PROBE_UNHEALTHY && best != PROBE_HEALTHY)
+			best = verdict;
+	}
+	return best;
+}
+
+static bool is_of_same_address(const struct probe_endpoint *a, const struct probe_endpoint *b)
+{
+	return a->port == b->port && a->protocol == b->protocol && ip_addr_equal(&a->dip, &b->dip) &&
+	       ip_addr_equal(&a->vip, &b->vip);
 }
 
 // Reports an address of the server in all endpoints that have no probe.
@@ -51,11 +95,13 @@ static void report_unprobed(struct round *r, const struct watched_port *port)
 	const enum probe_verdict if_closed = is_closed ? PROBE_UNHEALTHY : PROBE_UNKNOWN;
 	for (uint32_t i = 0; i < store->vips.n; i++) {
 		const struct vip_config *vip = store_vip(store, i);
-		for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
-			if (e->probe.type == PROBE_NONE && endpoint_lookup_dip(e, &port->dip) != nullptr)
+		for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+			const struct endpoint_dip *d = endpoint_lookup_dip(e, &port->dip);
+			if (d != nullptr && !has_probed_instance(e, d))
 				report_backend(r,
 				               &(struct traffic_key){ vip->vip, port->dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT },
 				               port->state == PORT_OPEN ? PROBE_HEALTHY : if_closed);
+		}
 	}
 }
 
@@ -67,7 +113,10 @@ uint32_t reports_make(const struct report_facts *f, report_fn *report, void *use
 	for (uint32_t i = 0; i < f->probes->n_endpoints; i++) {
 		const struct probe_endpoint *e = &f->probes->endpoints[i];
 		const struct traffic_key key = probe_endpoint_key(e);
-		enum probe_verdict verdict = f->probes->targets[e->target].health.verdict;
+		if (i > 0 && is_of_same_address(e - 1, e))
+			continue;
+		enum probe_verdict verdict =
+			e->instance_port != 0 ? find_verdict_of_instances(f, *e) : f->probes->targets[e->target].health.verdict;
 		// The leader keeps a new backend out until its first probe has passed, and so must the muxes.
 		if (verdict == PROBE_UNKNOWN && e->is_new && !is_recorded_as_serving(f->store, &key))
 			verdict = PROBE_UNHEALTHY;

@@ -18,6 +18,7 @@ static struct probe_endpoint endpoint_of(const struct mode_entry *e)
 {
 	struct probe_endpoint endpoint = { .dip = e->dip,
 		                               .port = e->subject.port,
+		                               .instance_port = e->instance_port,
 		                               .protocol = (uint8_t)e->subject.protocol };
 	memcpy(endpoint.vip.bytes, e->subject.vip.bytes, sizeof endpoint.vip.bytes);
 	return endpoint;
@@ -28,19 +29,23 @@ static bool is_unhealthy(const struct mode_entry *e, void *user)
 	const struct control *c = user;
 	const struct probe_endpoint endpoint = endpoint_of(e);
 	const struct traffic_key key = probe_endpoint_key(&endpoint);
-	return probes_is_unhealthy(prober_probes(c->prober), &endpoint) || ejections_is_out(&c->ejections, &key);
+	return probes_find_verdict(prober_probes(c->prober), &endpoint) == PROBE_UNHEALTHY ||
+	       ejections_is_out(&c->ejections, &key);
 }
 
 static void log_mode(const struct mode_entry *e, enum backend_mode before, void *user)
 {
-	static const char *const names[] = {
-		[MODE_ACTIVE] = "active", [MODE_FAILED] = "failed", [MODE_STANDBY] = "standby", [MODE_CLOSING] = "closing"
-	};
+	static const char *const names[] = { [MODE_ACTIVE] = "active",
+		                                 [MODE_FAILED] = "failed",
+		                                 [MODE_STANDBY] = "standby",
+		                                 [MODE_CLOSING] = "closing",
+		                                 [MODE_FENCED] = "fenced" };
 	if (e->state.mode == MODE_UNKNOWN || (before == MODE_UNKNOWN && e->state.mode == MODE_ACTIVE))
 		return;
 	const struct probe_endpoint endpoint = endpoint_of(e);
 	log_info("backend-mode", "endpoint=%s/%s dip=%s mode=%s unhealthy=%d",
-	         IP_ENDPOINT_TEXT(&endpoint.vip, endpoint.port), protocol_name(endpoint.protocol), IP_ADDR_TEXT(&e->dip),
+	         IP_ENDPOINT_TEXT(&endpoint.vip, endpoint.port), protocol_name(endpoint.protocol),
+	         e->instance_port != 0 ? IP_ENDPOINT_TEXT(&e->dip, e->instance_port) : IP_ADDR_TEXT(&e->dip),
 	         names[e->state.mode], is_unhealthy(e, user));
 }
 

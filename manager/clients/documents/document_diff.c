@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/prose.h"
+#include "common/base/text.h"
 #include "manager/clients/documents/json_values.h"
 
 #define PATH_BYTES 320
@@ -35,14 +36,37 @@ static void compare_objects(json_t *changes, const char *path, json_t *from, jso
 	}
 }
 
+// Returns the addresses that a list of backends has at several ports, as the keys of `repeated`.
+static void find_repeated_dips(const json_t *list, json_t *repeated)
+{
+	json_auto_t *seen = json_object();
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const char *dip = json_get_text(json_array_get(list, i), "dip");
+		if (dip[0] != '\0')
+			json_object_set_new(json_object_get(seen, dip) != nullptr ? repeated : seen, dip, json_true());
+	}
+}
+
+// Returns the item's label, which for a repeated address includes the port.
+static const char *label_among(const json_t *item, const json_t *repeated, char buf[PATH_BYTES])
+{
+	const char *label = document_item_label(item);
+	if (label == nullptr || json_object_get(repeated, label) == nullptr)
+		return label;
+	text_format(buf, PATH_BYTES, "%s%s%s:%u", strchr(label, ':') != nullptr ? "[" : "", label,
+	            strchr(label, ':') != nullptr ? "]" : "", (unsigned)json_get_number(item, "port"));
+	return buf;
+}
+
 // Maps each item's identity to its index. An item without a label is identified by its whole text, and a repeated
 // identity gets a suffix.
-static json_t *index_items(const json_t *list)
+static json_t *index_items(const json_t *list, const json_t *repeated)
 {
 	json_t *indexes = json_object();
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const json_t *item = json_array_get(list, i);
-		const char *label = document_item_label(item);
+		char buf[PATH_BYTES];
+		const char *label = label_among(item, repeated, buf);
 		char *text = label == nullptr ? json_dumps(item, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY) : nullptr;
 		json_auto_t *key = json_string(label != nullptr ? label : text);
 		free(text);
@@ -64,15 +88,19 @@ static json_t *lookup_item(const json_t *list, const json_t *indexes, const char
 
 static void compare_lists(json_t *changes, const char *path, json_t *from, json_t *to)
 {
-	json_auto_t *old = index_items(from);
-	json_auto_t *now = index_items(to);
+	json_auto_t *repeated = json_object();
+	find_repeated_dips(from, repeated);
+	find_repeated_dips(to, repeated);
+	json_auto_t *old = index_items(from, repeated);
+	json_auto_t *now = index_items(to, repeated);
 	json_auto_t *all = json_copy(old);
 	json_object_update(all, now);
 	for (void *at = json_object_iter(all); at != nullptr; at = json_object_iter_next(all, at)) {
 		const char *identity = json_object_iter_key(at);
 		json_t *before = lookup_item(from, old, identity);
 		json_t *after = lookup_item(to, now, identity);
-		const char *label = document_item_label(after != nullptr ? after : before);
+		char buf[PATH_BYTES];
+		const char *label = label_among(after != nullptr ? after : before, repeated, buf);
 		char inner[PATH_BYTES] = "";
 		if (label != nullptr && strcmp(label, identity) == 0)
 			prose_append(inner, sizeof inner, "%s[%s]", path, label);

@@ -421,8 +421,11 @@ static int index_item(const struct assignment *a, struct list *l, json_t *given,
 		return a->err->code;
 	if (a->sign == '-' && word != nullptr && !has_meaning(l, word))
 		return refuse(a, "\"%.60s\" cannot be an item of this list; `show -o yaml` prints its items", word);
-	if (a->sign == '+' && l->has_backends && word == nullptr)
-		word = document_item_label(item); // it changes the backend of that address
+	const struct ip_addr dip = l->has_backends ? json_get_addr(item, "dip") : (struct ip_addr){};
+	if (a->sign == '+' && l->has_backends && word == nullptr && json_get_number(item, "port") != 0)
+		word = ip_endpoint_format(&dip, (uint16_t)json_get_number(item, "port"), ports); // it changes only that backend
+	else if (a->sign == '+' && l->has_backends && word == nullptr)
+		word = document_item_label(item); // it changes the backends of that address
 	else if (l->has_ports && word == nullptr && strchr(a->text, '{') == nullptr)
 		word = format_ports(read_ports(item), ports); // so a short form may be repeated
 	json_auto_t *whole = word == nullptr ? key_of_object(a, l, item, &fault) : nullptr;
@@ -531,8 +534,9 @@ static json_t *choose_items(const struct assignment *a, const struct list *l, co
 static int assign_field(const struct assignment *a, json_t *object, const json_t *schema, const char *field)
 {
 	TRY(spend_steps(a, strlen(a->text) / BYTES_PER_STEP));
-	// Such a block would stay as it is stored if it were merely omitted.
-	if (may_be_declined(schema) && (means_removal(a, schema) || (a->sign == '=' && strcmp(a->text, "none") == 0))) {
+	// Such a block would stay as it is stored if it were merely omitted. A backend would get its endpoint's.
+	const bool removal_declines = means_removal(a, schema) && json_object_get(object, "dip") == nullptr;
+	if (may_be_declined(schema) && (removal_declines || (a->sign == '=' && strcmp(a->text, "none") == 0))) {
 		decline_block(object, field);
 		return 0;
 	}
@@ -567,7 +571,9 @@ static int assign_field(const struct assignment *a, json_t *object, const json_t
 static const char *split_path(const char *path, char segment[PATH_BYTES])
 {
 	const bool is_bracketed = path[0] == '[';
-	const size_t n = strcspn(path + is_bracketed, is_bracketed ? "]" : ".[");
+	size_t n = strcspn(path + is_bracketed, is_bracketed ? "]" : ".[");
+	if (is_bracketed && path[1] == '[' && path[1 + n] == ']') // as in dips[[2001:db8::1]:8080]
+		n += 1 + strcspn(path + 2 + n, "]");
 	const char *rest = path + is_bracketed + n;
 	text_format(segment, PATH_BYTES, "%.*s", (int)n, path + is_bracketed);
 	if (n == 0 || (is_bracketed && *rest++ != ']') || strcmp(rest, ".") == 0)

@@ -40,7 +40,7 @@ static json_t *of_list(const struct field *f)
 static json_t *of_field(const struct field *f)
 {
 	switch (f->type) {
-	case FIELD_NUMBER: return of_number(f);
+	case FIELD_NUMBER: return field_is_own_probe(f) ? of_record(f->record) : of_number(f);
 	case FIELD_WORD: return of_word(f);
 	case FIELD_FLAG:
 	case FIELD_NOT: return of_type("boolean");

@@ -75,13 +75,13 @@ static bool share_service(const struct endpoint *a, const struct endpoint *b)
 {
 	for (uint32_t i = 0; a->protocol == b->protocol && i < a->n_dips; i++) {
 		const struct endpoint_dip *x = &a->dips[i];
-		const struct endpoint_dip *y = endpoint_lookup_dip(b, &x->dip);
-		if (y == nullptr)
-			continue;
-		const bool is_below = (x->port != 0 ? x->port : endpoint_last_port(a)) < (y->port != 0 ? y->port : b->port);
-		const bool is_above = (x->port != 0 ? x->port : a->port) > (y->port != 0 ? y->port : endpoint_last_port(b));
-		if (!is_below && !is_above)
-			return true;
+		for (const struct endpoint_dip *y = endpoint_lookup_dip(b, &x->dip); y != nullptr;
+		     y = endpoint_next_instance(b, y)) {
+			const bool is_below = (x->port != 0 ? x->port : endpoint_last_port(a)) < (y->port != 0 ? y->port : b->port);
+			const bool is_above = (x->port != 0 ? x->port : a->port) > (y->port != 0 ? y->port : endpoint_last_port(b));
+			if (!is_below && !is_above)
+				return true;
+		}
 	}
 	return false;
 }

@@ -299,6 +299,9 @@ static void reduce_endpoint(struct endpoint *e)
 	struct endpoint bare = { .protocol = e->protocol, .port = e->port, .n_dips = e->n_dips, .dips = e->dips };
 	memcpy(bare.name, e->name, sizeof bare.name);
 	memory_free(e->access);
+	memory_free(e->own_probes);
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		e->dips[i].own_probe = 0;
 	*e = bare;
 }
 

@@ -69,36 +69,45 @@ static int choose_port(const struct endpoint *e, uint16_t *ret_port, struct erro
 	return 0;
 }
 
-// The list loses its order, which vip_config_validate restores.
-static void remove_backend(const struct ip_addr *dip, struct endpoint *e)
+// Without a port, the edit removes all instances of the address.
+static void remove_backend(const struct vip_edit *edit, struct endpoint *e)
 {
-	const struct endpoint_dip *found = endpoint_lookup_dip(e, dip);
-	if (found != nullptr)
-		e->dips[found - e->dips] = e->dips[--e->n_dips];
+	uint32_t n = 0;
+	for (const struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++)
+		if (!ip_addr_equal(&d->dip, &edit->dip) || (edit->port != 0 && d->port != 0 && d->port != edit->port))
+			e->dips[n++] = *d;
+	e->n_dips = n;
+}
+
+// The list loses its order, which vip_config_validate restores.
+static int append_backend(const struct vip_edit *edit, struct endpoint *e, struct error *err)
+{
+	struct endpoint_dip backend = { .dip = edit->dip, .port = edit->port, .weight = 1 };
+	if (edit->port == 0)
+		TRY(choose_port(e, &backend.port, err));
+	struct endpoint_dip *dips = memory_resize(e->dips, e->n_dips + 1, sizeof *dips);
+	if (dips == nullptr)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	e->dips = dips;
+	dips[e->n_dips++] = backend;
+	return 0;
 }
 
 static int add_backend(const struct vip_edit *edit, struct endpoint *e, struct error *err)
 {
-	const struct endpoint_dip *old = endpoint_lookup_dip(e, &edit->dip);
-	struct endpoint_dip backend = old != nullptr ? *old : (struct endpoint_dip){ .dip = edit->dip, .weight = 1 };
+	const struct endpoint_dip *old =
+		edit->port != 0 ? endpoint_lookup_backend(e, &edit->dip, edit->port) : endpoint_lookup_dip(e, &edit->dip);
+	if (edit->port == 0 && old != nullptr && endpoint_dip_is_instance(e, old))
+		return error_set(err, ERR_INVALID,
+		                 "port: is required, because endpoint \"%s\" lists the address at several ports", e->name);
+	if (old == nullptr)
+		TRY(append_backend(edit, e, err));
+	struct endpoint_dip *d = &e->dips[old != nullptr ? old - e->dips : e->n_dips - 1];
 	if (edit->weight != 0)
-		backend.weight = edit->weight;
-	if (edit->role != VIP_EDIT_ROLE_STAYS)
-		backend.is_backup = edit->role == VIP_EDIT_BACKUP;
-	if (edit->port != 0)
-		backend.port = edit->port;
-	else if (old == nullptr && choose_port(e, &backend.port, err) != 0)
-		return ERR_INVALID;
-	remove_backend(&edit->dip, e);
-	struct endpoint_dip *dips = memory_array(e->n_dips + 1, sizeof *dips);
-	if (dips == nullptr)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	for (uint32_t i = 0; i < e->n_dips; i++)
-		dips[i] = e->dips[i];
-	dips[e->n_dips++] = backend;
-	memory_free(e->dips);
-	e->dips = dips;
-	return 0;
+		d->weight = edit->weight;
+	if (edit->priority != 0)
+		d->priority = edit->priority;
+	return edit->sets_probe ? endpoint_set_own_probe(e, d, &edit->probe, err) : 0;
 }
 
 static int refuse_endpoint(const struct vip_config *vip, const char *fault, struct error *err)
@@ -116,7 +125,7 @@ static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, st
 	const bool is_for_all = edit->endpoint[0] == '\0';
 	uint32_t n_found = 0;
 	ip_addr_format(&vip->vip, text);
-	if (is_for_all && edit->port != 0 && vip->n_endpoints > 1)
+	if (edit->kind == VIP_EDIT_ADD_BACKEND && is_for_all && edit->port != 0 && vip->n_endpoints > 1)
 		return refuse_endpoint(vip, "is required with a port, because the VIP has several", err);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint *e = &vip->endpoints[i];
@@ -124,7 +133,7 @@ static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, st
 			continue;
 		n_found++;
 		if (edit->kind == VIP_EDIT_REMOVE_BACKEND) {
-			remove_backend(&edit->dip, e);
+			remove_backend(edit, e);
 			continue;
 		}
 		TRY(add_backend(edit, e, err));

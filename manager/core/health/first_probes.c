@@ -83,12 +83,13 @@ static const struct health_host *lookup_host(const struct health_view *view, con
 
 // Returns true if one of the next backends of the endpoint has passed its probe, and could take this one's clients.
 static bool has_proven_neighbor(const struct first_probes *f, const struct health_view *view, const struct store *store,
-                                const struct endpoint *e, struct object_key key)
+                                struct marked_backend own)
 {
-	const uint32_t own_idx = (uint32_t)(endpoint_lookup_dip(e, &key.addr) - e->dips);
+	const struct endpoint *e = own.endpoint;
+	const uint32_t own_idx = (uint32_t)(own.backend - e->dips);
 	for (uint32_t i = 1; i < e->n_dips && i < NEIGHBORS_MAX; i++) {
 		const struct endpoint_dip *other = &e->dips[(own_idx + i) % e->n_dips];
-		key.addr = other->dip;
+		const struct object_key key = marks_key_of_backend(&own.vip->vip, e, other);
 		const struct new_backend *b = paged_array_lookup(&f->backends, &key, compare_backend);
 		if (other->is_backup || (b != nullptr && !b->has_passed) || store_lookup_mark(store, &key) != nullptr)
 			continue;
@@ -103,10 +104,10 @@ enum next_step { STEP_WAIT, STEP_MARK, STEP_UNMARK, STEP_FORGET };
 static enum next_step choose_step(const struct first_probes *f, struct new_backend *b, const struct health_view *view,
                                   const struct store *store, struct mono_time now)
 {
-	const struct endpoint *e = marks_lookup_endpoint(store, &b->key);
+	const struct marked_backend marked = marks_lookup_backend(store, &b->key);
 	const struct store_mark *mark = store_lookup_mark(store, &b->key);
 	const bool has_result = mark != nullptr ? !cause_probe_is_awaited(mark->info.cause) : b->has_passed;
-	if (e == nullptr || has_result)
+	if (marked.endpoint == nullptr || has_result)
 		return STEP_FORGET;
 	const struct health_host *host = lookup_host(view, store, &b->key.addr);
 	if (host == nullptr) // its whole report will decide
@@ -116,11 +117,12 @@ static enum next_step choose_step(const struct first_probes *f, struct new_backe
 	if (b->acked.us == 0)
 		b->acked = now;
 	const uint64_t age_us = mono_elapsed_us(b->acked, now);
-	if (e->probe.type == PROBE_NONE || age_us >= e->probe.timeout_ms * 1000ULL + FIRST_PROBE_OVERDUE_US)
+	const struct probe *probe = endpoint_probe_of(marked.endpoint, marked.backend);
+	if (probe->type == PROBE_NONE || age_us >= probe->timeout_ms * 1000ULL + FIRST_PROBE_OVERDUE_US)
 		return mark != nullptr ? STEP_UNMARK : STEP_FORGET;
 	if (mark != nullptr || age_us < FIRST_PROBE_SLOW_US)
 		return STEP_WAIT;
-	return has_proven_neighbor(f, view, store, e, b->key) ? STEP_MARK : STEP_WAIT;
+	return has_proven_neighbor(f, view, store, marked) ? STEP_MARK : STEP_WAIT;
 }
 
 static void forget_backend(struct first_probes *f, const struct new_backend *b, uint64_t version, struct mono_time now)

@@ -82,7 +82,8 @@ struct health_result *health_results_lookup(const struct health_results *x, cons
 	struct health_result *r = NULL;
 	while ((r = health_results_next(x, &probe->dip, &probe->vip, r)) != NULL)
 		if (r->host == host && r->probe.protocol == probe->protocol && r->probe.port == probe->port &&
-		    r->probe.is_outlier == probe->is_outlier && r->probe.is_passive == probe->is_passive)
+		    r->probe.instance_port == probe->instance_port && r->probe.is_outlier == probe->is_outlier &&
+		    r->probe.is_passive == probe->is_passive)
 			return r;
 	return NULL;
 }

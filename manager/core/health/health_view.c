@@ -216,12 +216,12 @@ static bool counts(const struct cluster_state *s, const struct health_result *r,
 	const struct dip_info *dip = store_lookup_dip(&s->store, &r->probe.dip);
 	if (dip == NULL || strcmp(dip->host, r->host->name) != 0)
 		return false;
-	const struct endpoint *e = marks_lookup_endpoint(&s->store, key);
-	if (e == NULL || r->probe.is_outlier)
+	const struct marked_backend b = marks_lookup_backend(&s->store, key);
+	if (b.endpoint == nullptr || r->probe.is_outlier)
 		return marks_may_be_unhealthy(&s->store, key);
 	if (!r->probe.is_passive)
-		return e->probe.type != PROBE_NONE;
-	if (endpoint_is_watched(e))
+		return marked_backend_is_probed(b);
+	if (endpoint_is_watched(b.endpoint))
 		return true;
 	// A holder gives way. It must be able to take that back after the VIP has changed.
 	const bool is_holder = store_lookup_vip(&s->store, &r->probe.vip)->stays_at_holder;
@@ -283,7 +283,8 @@ static bool has_failing_twin(const struct health_view *v, const struct health_ho
 {
 	const struct health_result *r = NULL;
 	while ((r = health_results_next(&v->results, &probe.dip, &probe.vip, r)) != NULL) {
-		const bool is_twin = r->host == h && r->probe.protocol == probe.protocol && r->probe.port == probe.port;
+		const bool is_twin = r->host == h && r->probe.protocol == probe.protocol && r->probe.port == probe.port &&
+		                     r->probe.instance_port == probe.instance_port;
 		if (is_twin && !r->probe.is_healthy && r->absent_version == 0)
 			return true;
 	}
@@ -319,6 +320,7 @@ static bool is_confirmed(const struct health_view *v, const struct health_host *
 	struct probe_result probe = probe_result_of_port(&key->addr);
 	if (key->name[0] != '\0' && endpoint_key_parse(key->name, &probe.vip, &probe.protocol, &probe.port) != 0)
 		return false;
+	probe.instance_port = health_key_instance_port(key->name);
 	const struct health_result *r = health_results_lookup(&v->results, h, &probe);
 	return (r != NULL && !r->probe.is_healthy) || has_failing_twin(v, h, probe);
 }

@@ -71,7 +71,7 @@ static uint64_t setting_of(const struct store *store, const struct traffic_key *
 	const struct endpoint *e = endpoint_of(store, key);
 	const struct endpoint_dip *d = e != nullptr ? endpoint_lookup_dip(e, &key->dip) : nullptr;
 	const struct dip_info *attached = store_lookup_member(store, &key->vip, &key->dip);
-	if (d == nullptr || attached == nullptr)
+	if (d == nullptr || attached == nullptr || endpoint_dip_is_instance(e, d)) // instances share their counters
 		return 0;
 	const uint64_t facts = 4u * d->port + 2u * e->as_is + store_groups_block(store, e, d);
 	return hash_bytes(attached->host, strlen(attached->host), facts) | 1;

@@ -192,19 +192,18 @@ int lost_server_remove(const struct lost_server *lost, struct change_list *chang
 // is only removed.
 static void replace_in_list(void *items, uint32_t *n, size_t size, const struct ip_addr *old, const struct ip_addr *new)
 {
-	char *end = (char *)items + *n * size;
-	char *found = nullptr;
+	char *first = items;
 	bool has_new = false;
-	for (char *item = items; item < end; item += size) {
-		has_new |= memcmp(item, new, sizeof *new) == 0;
-		if (memcmp(item, old, sizeof *old) == 0)
-			found = item;
-	}
-	if (found != nullptr && has_new) {
-		memmove(found, end - size, size);
-		(*n)--;
-	} else if (found != nullptr) {
-		memcpy(found, new, sizeof *new);
+	for (uint32_t i = 0; i < *n; i++)
+		has_new |= memcmp(first + i * size, new, sizeof *new) == 0;
+	for (uint32_t i = *n; i-- > 0;) {
+		char *item = first + i * size;
+		if (memcmp(item, old, sizeof *old) != 0)
+			continue;
+		if (has_new)
+			memmove(item, first + --*n * size, size);
+		else
+			memcpy(item, new, sizeof *new);
 	}
 }
 

@@ -1,6 +1,7 @@
 // Marks and policies that are of nothing any more vanish with the command that took away what they were of.
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/drains.h"
@@ -33,32 +34,37 @@ static int drop_drains(struct cluster_state *s, const struct ip_addr *dip, const
 	return drop_drain(s, &key, p);
 }
 
-static bool has_same_check(const struct endpoint *a, const struct endpoint *b)
+// A verdict ends with the check that gave it, since nothing else would withdraw it. It changes its key when the
+// backend's address gains its second instance, or loses it.
+static int drop_unhealthy(struct cluster_state *s, const struct ip_addr *addr, const struct endpoint *old,
+                          const struct endpoint_dip *was, struct progress *p)
 {
-	return (a->probe.type == PROBE_NONE) == (b->probe.type == PROBE_NONE) &&
-	       endpoint_is_watched(a) == endpoint_is_watched(b);
-}
-
-// A verdict ends with the check that gave it, since nothing else would withdraw it.
-static int drop_unhealthy(struct cluster_state *s, const struct ip_addr *dip, const char *endpoint,
-                          const struct endpoint *old, struct progress *p)
-{
-	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, dip);
-	(void)text_copy(key.name, sizeof key.name, endpoint);
-	const struct endpoint *e = marks_lookup_endpoint(&s->store, &key);
-	return e != NULL && has_same_check(e, old) ? 0 : drop(s, &key, p);
+	const struct object_key key = marks_key_of_backend(addr, old, was);
+	const struct store_mark *mark = store_lookup_mark(&s->store, &key);
+	const struct vip_config *vip = mark != nullptr ? store_lookup_vip(&s->store, addr) : nullptr;
+	const struct endpoint *e = vip != nullptr ? vip_config_lookup_endpoint(vip, old->protocol, old->port) : nullptr;
+	const struct endpoint_dip *d = endpoint_lookup_counterpart(e, old, was);
+	if (d == nullptr || endpoint_is_probed(e, d) != endpoint_is_probed(old, was) ||
+	    endpoint_is_watched(e) != endpoint_is_watched(old))
+		return drop(s, &key, p);
+	struct change put = { .key = marks_key_of_backend(addr, e, d), .mark = mark->info };
+	if (!marks_may_be_unhealthy(&s->store, &put.key))
+		return drop(s, &key, p);
+	if (object_key_compare(&put.key, &key) == 0)
+		return 0;
+	if (endpoint_is_probed(e, d))
+		TRY(cluster_state_touch(s, &put, p));
+	return drop(s, &key, p);
 }
 
 static int drop_of_endpoint(struct cluster_state *s, const char *vip, const struct ip_addr *addr,
                             const struct endpoint *e, struct progress *p)
 {
-	char key[NAME_BYTES];
 	const bool has_marks = s->store.unhealthy.n > 0 && endpoint_has_health(e, s->store.schema);
-	endpoint_key_format(addr, e->protocol, e->port, key);
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		if (s->store.drains.n > 0 && drop_drains(s, &e->dips[i].dip, vip, p) != 0)
 			return ERR_NO_MEMORY;
-		if (has_marks && drop_unhealthy(s, &e->dips[i].dip, key, e, p) != 0)
+		if (has_marks && drop_unhealthy(s, addr, e, &e->dips[i], p) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -133,8 +139,7 @@ static int drop_of_dip(struct cluster_state *s, const struct dip_info *old, stru
 		struct object_key key = store_mark_at(&s->store.unhealthy, first)->key;
 		if (!ip_addr_equal(&key.addr, &old->dip))
 			break;
-		const struct endpoint *e = has_moved ? marks_lookup_endpoint(&s->store, &key) : NULL;
-		if (e != NULL && e->probe.type != PROBE_NONE)
+		if (has_moved && marked_backend_is_probed(marks_lookup_backend(&s->store, &key)))
 			first++;
 		else if (drop(s, &key, p) != 0)
 			return ERR_NO_MEMORY;

@@ -17,22 +17,23 @@ static bool keeps_serving_backend(const struct store *store, const struct ip_add
 {
 	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(store, vip), e->protocol, e->port);
 	for (const struct endpoint_dip *d = e->dips; old != nullptr && d < e->dips + e->n_dips; d++) {
-		if ((except != nullptr && ip_addr_equal(&d->dip, except)) || endpoint_lookup_dip(old, &d->dip) == nullptr)
+		const struct endpoint_dip *was = endpoint_lookup_counterpart(old, e, d);
+		if ((except != nullptr && ip_addr_equal(&d->dip, except)) || was == nullptr)
 			continue;
-		if ((h == nullptr || generation_has_dip(endpoint_history_present(h), &d->dip)) &&
-		    marks_dip_can_answer(store, &d->dip))
+		if (endpoint_history_serves(h, was) && marks_dip_can_answer(store, &d->dip))
 			return true;
 	}
 	return false;
 }
 
 static int add_unprobed(struct cluster_state *s, const struct ip_addr *vip, const struct endpoint *e,
-                        const struct ip_addr *dip, bool stays_out, struct progress *p)
+                        const struct endpoint_dip *d, bool stays_out, struct progress *p)
 {
-	struct change put = { .key = object_key_of_addr(OBJECT_UNHEALTHY, dip),
+	if (!endpoint_is_probed(e, d))
+		return 0;
+	struct change put = { .key = marks_key_of_backend(vip, e, d),
 		                  .mark = { .since_ms = p->now_ms, .cause = PROBE_AWAITED } };
-	endpoint_key_format(vip, e->protocol, e->port, put.key.name);
-	if (store_lookup_member(&s->store, vip, dip) == nullptr || store_lookup_mark(&s->store, &put.key) != nullptr)
+	if (store_lookup_member(&s->store, vip, &d->dip) == nullptr || store_lookup_mark(&s->store, &put.key) != nullptr)
 		return 0;
 	TRY(touched_list_append(&p->unprobed, &put.key, false));
 	return stays_out ? cluster_state_touch(s, &put, p) : 0;
@@ -44,13 +45,13 @@ static int follow_vip(struct cluster_state *s, const struct vip_config *old, con
 {
 	for (uint32_t i = 0; vip != nullptr && i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
-		if (e->probe.type == PROBE_NONE)
+		if (e->probe.type == PROBE_NONE && e->n_own_probes == 0)
 			continue;
 		const struct endpoint *was = old != nullptr ? vip_config_lookup_endpoint(old, e->protocol, e->port) : nullptr;
 		const bool stays_out = keeps_serving_backend(&s->store, &vip->vip, was, e, nullptr);
 		for (const struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++)
-			if (was == nullptr || endpoint_lookup_dip(was, &d->dip) == nullptr)
-				TRY(add_unprobed(s, &vip->vip, e, &d->dip, stays_out, p));
+			if (endpoint_lookup_counterpart(was, e, d) == nullptr)
+				TRY(add_unprobed(s, &vip->vip, e, d, stays_out, p));
 	}
 	return 0;
 }
@@ -89,11 +90,13 @@ static int follow_dip(struct cluster_state *s, const struct change *old, const s
 	uint32_t i = 0;
 	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, addr, &i)) != nullptr;) {
 		for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
-			if (e->probe.type == PROBE_NONE || endpoint_lookup_dip(e, addr) == nullptr)
+			const struct endpoint_dip *d = endpoint_lookup_dip(e, addr);
+			if (d == nullptr)
 				continue;
 			const bool stays_out =
 				keeps_serving_backend(&s->store, &vip->vip, lookup_former(old_vips, vip, e), e, addr);
-			TRY(add_unprobed(s, &vip->vip, e, addr, stays_out, p));
+			for (; d != nullptr; d = endpoint_next_instance(e, d))
+				TRY(add_unprobed(s, &vip->vip, e, d, stays_out, p));
 		}
 	}
 	return 0;

@@ -43,6 +43,7 @@ static void endpoint_fini(struct endpoint_history *h)
 	memory_free(h->starts);
 	endpoint_history_free_merged(h);
 	memory_free(h->idle_backups);
+	memory_free(h->idle_instances);
 }
 
 // The oldest generation goes before its time.
@@ -78,12 +79,12 @@ static const enum endpoint_state states[] = {
 struct verdict_work {
 	struct endpoint_verdict verdict;
 	enum backend_rank best;
+	struct priority_choice priorities;
 	uint16_t dips[LIMIT_DIPS_PER_ENDPOINT]; // the flaws of each DIP of the endpoint
 };
 
-static uint16_t find_health_flaw(const struct store *store, struct object_key *key, const struct ip_addr *dip)
+static uint16_t find_health_flaw(const struct store *store, const struct object_key *key)
 {
-	key->addr = *dip;
 	const struct store_mark *mark = store_lookup_mark(store, key);
 	if (mark == nullptr)
 		return 0;
@@ -129,8 +130,14 @@ static void look_at_dips(const struct store *store, const struct vip_config *con
 		if (w->dips[i] != 0 &&
 		    (replays_before(store, SCHEMA_NAMES) || !dip_info_is_machine(store_lookup_dip(store, dip))))
 			w->dips[i] |= FLAW_NO_RESORT;
+		key.addr = *dip;
 		if (has_unhealthy)
-			w->dips[i] |= find_health_flaw(store, &key, dip);
+			w->dips[i] |= find_health_flaw(store, &key);
+		if (has_unhealthy && endpoint_dip_is_instance(e, &e->dips[i])) {
+			struct object_key of_instance = object_key_of_addr(OBJECT_UNHEALTHY, dip);
+			health_key_format(vip, e->protocol, e->port, e->dips[i].port, of_instance.name);
+			w->dips[i] |= find_health_flaw(store, &of_instance);
+		}
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);
 		if (gone != NULL && gone->info.silence >= HOST_SILENT)
 			w->dips[i] |= FLAW_GONE | FLAW_LOST;
@@ -155,6 +162,11 @@ static uint16_t count_dips(const struct verdict_work *w, uint32_t n_dips, uint16
 	return n;
 }
 
+static bool is_first_choice(const struct verdict_work *w, const struct endpoint_dip *d)
+{
+	return endpoint_dip_priority(d) == w->priorities.first;
+}
+
 // A DIP that awaits its first probe ranks like one that fails. But where no probe has failed, the endpoint is not down:
 // such DIPs then serve if there are no others, and backups among them come last.
 static void rank_unproven(const struct endpoint *e, struct verdict_work *w)
@@ -162,35 +174,46 @@ static void rank_unproven(const struct endpoint *e, struct verdict_work *w)
 	bool has_primary = false;
 	bool has_failing = false;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
-		has_primary |= w->dips[i] == FLAW_UNPROVEN && !e->dips[i].is_backup;
+		has_primary |= w->dips[i] == FLAW_UNPROVEN && is_first_choice(w, &e->dips[i]);
 		has_failing |= w->dips[i] == FLAW_UNHEALTHY;
 	}
 	for (uint32_t i = 0; i < e->n_dips; i++)
-		if ((w->dips[i] & FLAW_UNPROVEN) != 0 && (has_failing || (has_primary && e->dips[i].is_backup)))
+		if ((w->dips[i] & FLAW_UNPROVEN) != 0 && (has_failing || (has_primary && !is_first_choice(w, &e->dips[i]))))
 			w->dips[i] |= FLAW_UNHEALTHY;
+}
+
+static struct priority_choice choose_priorities(const struct endpoint *e, const struct verdict_work *w, uint8_t kept)
+{
+	struct priority_counts counts = {};
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		if (w->dips[i] == 0)
+			counts.n_eligible[endpoint_dip_priority(&e->dips[i])]++;
+	return priorities_choose(e, &counts, kept);
 }
 
 // Adds FLAW_BACKUP where it belongs. Returns the number of backups that are eligible and needed.
 static uint16_t rank_backups(const struct endpoint *e, struct verdict_work *w)
 {
-	uint32_t n_eligible = 0;
-	for (uint32_t i = 0; i < e->n_dips; i++)
-		n_eligible += !e->dips[i].is_backup && w->dips[i] == 0;
 	uint16_t n_serving = 0;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
-		if (!e->dips[i].is_backup)
-			continue;
-		w->dips[i] |= (uint16_t)backend_backup_flaw(w->dips[i], endpoint_needs_backups(e, n_eligible));
-		if (w->dips[i] == 0)
+		w->dips[i] |= (uint16_t)backend_priority_flaw(w->priorities, endpoint_dip_priority(&e->dips[i]), w->dips[i]);
+		if (e->dips[i].is_backup && w->dips[i] == 0)
 			n_serving++;
 	}
 	return n_serving;
 }
 
-static void judge(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
+// Without a probe only the next clients can show that a DIP serves again.
+static bool is_down(const struct endpoint *e, const struct verdict_work *w, uint32_t i)
+{
+	return (w->dips[i] & (FLAWS_UNABLE | FLAW_LOST | (endpoint_is_probed(e, &e->dips[i]) ? FLAW_UNHEALTHY : 0))) != 0;
+}
+
+static void judge(const struct store *store, const struct vip_config *vip, const struct endpoint *e, uint8_t kept,
                   struct verdict_work *w)
 {
 	look_at_dips(store, vip, e, w);
+	w->priorities = choose_priorities(e, w, kept);
 	rank_unproven(e, w);
 	const uint16_t n_serving_backups = rank_backups(e, w);
 	w->best = RANK_NONE;
@@ -210,12 +233,13 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 		.n_detached = count_dips(w, e->n_dips, FLAW_DETACHED, 0),
 		.n_closed = count_dips(w, e->n_dips, FLAW_CLOSED, 0),
 	};
-	// Without a probe only the next clients can show that a DIP serves again.
-	const uint16_t down = FLAWS_UNABLE | FLAW_LOST | (e->probe.type != PROBE_NONE ? FLAW_UNHEALTHY : 0);
-	for (uint32_t i = 0; i < e->n_dips && !w->verdict.may_answer; i++)
-		w->verdict.may_answer = (w->dips[i] & down) == 0 && backend_rank_of(w->dips[i]) == w->best;
-	w->verdict.is_refusing = e->n_dips == 0 || (vip->when_all_down == ALL_DOWN_REFUSE && state != ENDPOINT_SERVED &&
-	                                            count_dips(w, e->n_dips, 0, down | FLAW_DRAINED) == 0);
+	bool has_candidate = false;
+	for (uint32_t i = 0; i < e->n_dips && !(w->verdict.may_answer && has_candidate); i++) {
+		w->verdict.may_answer |= !is_down(e, w, i) && backend_rank_of(w->dips[i]) == w->best;
+		has_candidate |= !is_down(e, w, i) && (w->dips[i] & FLAW_DRAINED) == 0;
+	}
+	w->verdict.is_refusing =
+		e->n_dips == 0 || (vip->when_all_down == ALL_DOWN_REFUSE && state != ENDPOINT_SERVED && !has_candidate);
 	w->verdict.is_refusing |= state == ENDPOINT_ABSENT && count_dips(w, e->n_dips, FLAW_REVOKED, 0) > 0;
 }
 
@@ -223,7 +247,8 @@ struct endpoint_verdict generations_verdict(const struct store *store, const str
                                             const struct endpoint *e)
 {
 	__attribute__((uninitialized)) struct verdict_work w;
-	judge(store, vip, e, &w);
+	const struct vip_history *history = vip->has_manual_failback ? store_lookup_history(store, &vip->vip) : nullptr;
+	judge(store, vip, e, priorities_find_kept(vip, e, e, vip_history_lookup(history, e->protocol, e->port)), &w);
 	return w.verdict;
 }
 
@@ -237,18 +262,67 @@ bool generations_is_withdrawn(const struct store *store, const struct vip_config
 	return true;
 }
 
-// Leaves the DIPs of the best rank that are in `of`, which may be NULL for all. Returns false and changes nothing if
-// there are none.
-static bool leave_members(const struct endpoint *e, const struct verdict_work *w, const struct generation *of,
-                          struct generation *g)
+// The backends that get the new connections.
+struct selection {
+	const struct endpoint *e;
+	const struct verdict_work *w;
+	bool stands; // only those of `old` that served by `history` count
+	const struct endpoint *old;
+	const struct endpoint_history *history;
+	uint8_t priority; // only this one counts; 0: all do
+};
+
+static bool is_selected(const struct selection *s, uint32_t i)
 {
-	uint32_t n = 0;
+	const struct endpoint_dip *d = &s->e->dips[i];
+	if (backend_rank_of(s->w->dips[i]) != s->w->best || (s->priority != 0 && endpoint_dip_priority(d) != s->priority))
+		return false;
+	if (!s->stands)
+		return true;
+	return s->history != nullptr ? endpoint_history_serves(s->history, d)
+	                             : endpoint_lookup_dip(s->old, &d->dip) != nullptr;
+}
+
+// Returns the priority that comes first among the selected backends, or 0 if there are none.
+static uint8_t find_leading_priority(const struct selection *s)
+{
+	uint8_t best = 0;
+	for (uint32_t i = 0; i < s->e->n_dips && best != s->w->priorities.first; i++) {
+		const uint8_t priority = endpoint_dip_priority(&s->e->dips[i]);
+		if (is_selected(s, i) && (best == 0 || priority < best || priority == s->w->priorities.first))
+			best = priority;
+	}
+	return best;
+}
+
+// Gives the generation the selected backends' addresses, and lists the other instances of those addresses in `h`.
+static int list_members(const struct selection *s, struct generation *g, struct endpoint_history *h)
+{
+	const struct endpoint *e = s->e;
+	uint32_t n_instances = 0;
+	g->members = memory_array(e->n_dips, sizeof *g->members);
+	if (g->members == nullptr)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct endpoint_dip *d = &e->dips[i];
+		n_instances += endpoint_dip_is_instance(e, d);
+		if (!is_selected(s, i))
+			continue;
+		if (g->n_members == 0 || !ip_addr_equal(&g->members[g->n_members - 1].dip, &d->dip))
+			g->members[g->n_members++].dip = d->dip;
+		g->members[g->n_members - 1].weight += d->weight;
+	}
+	if (n_instances == 0)
+		return 0;
+	h->idle_instances = memory_array(n_instances, sizeof *h->idle_instances);
+	if (h->idle_instances == nullptr) {
+		memory_free(g->members);
+		return ERR_NO_MEMORY;
+	}
 	for (uint32_t i = 0; i < e->n_dips; i++)
-		if (backend_rank_of(w->dips[i]) == w->best && (of == NULL || generation_has_dip(of, &e->dips[i].dip)))
-			g->members[n++] = (struct maglev_member){ .dip = e->dips[i].dip, .weight = e->dips[i].weight };
-	if (n > 0) // else nothing was overwritten
-		g->n_members = n;
-	return n > 0;
+		if (!is_selected(s, i) && generation_has_dip(g, &e->dips[i].dip))
+			h->idle_instances[h->n_idle_instances++] = (struct idle_instance){ e->dips[i].dip, e->dips[i].port };
+	return 0;
 }
 
 // Nobody gets new connections of an endpoint without DIPs: those who had them last keep the others. Without members: nobody had any.
@@ -271,29 +345,38 @@ static int list_idle_backups(const struct endpoint *e, const struct verdict_work
 	h->idle_backups = memory_array(w->verdict.n_idle_backups, sizeof *h->idle_backups);
 	if (h->idle_backups == NULL)
 		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < e->n_dips; i++)
-		if (w->dips[i] == FLAW_BACKUP)
-			h->idle_backups[h->n_idle_backups++] = e->dips[i].dip;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct endpoint_dip *d = &e->dips[i];
+		if (w->dips[i] != FLAW_BACKUP || endpoint_dip_priority(d) != priorities_of_address(e, nullptr, &d->dip))
+			continue;
+		if (h->n_idle_backups == 0 || !ip_addr_equal(&h->idle_backups[h->n_idle_backups - 1], &d->dip))
+			h->idle_backups[h->n_idle_backups++] = d->dip;
+	}
 	return 0;
 }
 
-// Chooses the members of the next generation, and lists the idle backups in `h`.
-static int next_members(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
-                        struct endpoint_history *h, uint64_t since_ms, struct generation *ret_generation,
-                        struct endpoint_verdict *ret_verdict)
+// Chooses the members of the next generation, and lists the idle backups and instances in `h`.
+static int next_members(const struct merge_facts *f, const struct endpoint *e, const struct generations_before *before,
+                        struct endpoint_history *h, struct generation *g, struct endpoint_verdict *ret_verdict)
 {
 	__attribute__((uninitialized)) struct verdict_work w;
-	const struct generation *present = h->n_generations > 0 ? endpoint_history_present(h) : NULL;
-	judge(store, vip, e, &w);
+	const struct generation *present = h->n_generations > 0 ? endpoint_history_present(h) : nullptr;
+	struct selection s = { .e = e, .w = &w };
+	if (present != nullptr) {
+		s.old = vip_config_lookup_endpoint(before->config, e->protocol, e->port);
+		s.history = vip_history_lookup(before->history, e->protocol, e->port);
+	}
+	judge(f->store, f->vip, e, priorities_find_kept(f->vip, e, s.old, s.history), &w);
 	*ret_verdict = w.verdict;
 	if (e->n_dips == 0)
-		return stand(present, since_ms, ret_generation);
-	if (list_idle_backups(e, &w, h) != 0 || all_members(e, since_ms, ret_generation) != 0)
-		return ERR_NO_MEMORY;
-	bool stands = w.verdict.state >= ENDPOINT_STATIC && present != NULL;
-	if (!stands || !leave_members(e, &w, present, ret_generation))
-		(void)leave_members(e, &w, NULL, ret_generation);
-	return 0;
+		return stand(present, g->since_ms, g);
+	TRY(list_idle_backups(e, &w, h));
+	s.stands = w.verdict.state >= ENDPOINT_STATIC && present != nullptr;
+	s.stands = s.stands && find_leading_priority(&s) != 0;
+	// Backends of several priorities may share a rank, but serve together only if they are eligible.
+	if (!s.stands && w.best != RANK_USUAL && f->store->schema >= SCHEMA_EXPLICIT)
+		s.priority = find_leading_priority(&s);
+	return list_members(&s, g, h);
 }
 
 static bool is_all_of(const struct generation *g, const struct endpoint *e)
@@ -411,11 +494,11 @@ static int next_endpoint(const struct merge_facts *f, const struct endpoint *e, 
 {
 	const struct store *store = f->store;
 	const struct vip_config *vip = f->vip;
-	struct generation g;
 	*h = (struct endpoint_history){ .port = e->port, .protocol = e->protocol };
 	TRY(generations_had(before, h));
 	TRY(take_reports(f, before, h, size));
-	TRY(next_members(store, vip, e, h, find_next_since_ms(f, h), &g, ret_verdict));
+	struct generation g = { .since_ms = find_next_since_ms(f, h) };
+	TRY(next_members(f, e, before, h, &g, ret_verdict));
 	h->is_refusing = ret_verdict->is_refusing;
 	h->is_down = ret_verdict->state != ENDPOINT_SERVED && !replays_before(store, SCHEMA_SEAMS) &&
 	             store_is_on_segment(store, vip);

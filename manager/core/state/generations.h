@@ -2,7 +2,9 @@
 //
 //   eligible        the DIPs of an endpoint's configuration that are attached with their port open, not drained, not unhealthy for
 //                   this endpoint, and on no host that is gone
-//   backups         those that are eligible join while endpoint_needs_backups; otherwise the history lists them as idle
+//   backups         those that are eligible join while their priority serves; otherwise the history lists them as idle
+//   instances       an address is a member while any of its instances is chosen, with the sum of their weights. The
+//                   history lists its other instances as idle
 //   fail open       none is left of these: those that are attached, not drained and whose host is there, unhealthy
 //                   as they are; backups only if there is no other
 //   fail static     none is left of those either: the present generation stands, but for what is drained, detached, on a host that

@@ -7,30 +7,42 @@
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/drains.h"
 
-const struct endpoint *marks_lookup_endpoint(const struct store *store, const struct object_key *key)
+struct marked_backend marks_lookup_backend(const struct store *store, const struct object_key *key)
 {
+	constexpr struct marked_backend none = {};
 	char text[NAME_BYTES];
 	struct ip_addr addr;
 	uint8_t protocol;
 	uint16_t port;
+	const uint16_t instance_port = health_key_instance_port(key->name);
 	if (endpoint_key_parse(key->name, &addr, &protocol, &port) != 0)
-		return NULL;
-	if (strcmp(endpoint_key_format(&addr, protocol, port, text), key->name) != 0) // one endpoint has one name
-		return NULL;
+		return none;
+	if (strcmp(health_key_format(&addr, protocol, port, instance_port, text), key->name) != 0) // it has one name
+		return none;
 	const struct vip_config *vip = store_lookup_vip(store, &addr);
 	const struct endpoint *e = vip == NULL ? NULL : vip_config_lookup_endpoint(vip, protocol, port);
-	if (e == NULL || endpoint_lookup_dip(e, &key->addr) == NULL)
-		return NULL;
-	if (!endpoint_has_health(e, store->schema))
-		return NULL;
-	return store_lookup_member(store, &addr, &key->addr) == NULL ? NULL : e;
+	if (e == nullptr || !endpoint_has_health(e, store->schema))
+		return none;
+	const struct endpoint_dip *d =
+		instance_port != 0 ? endpoint_lookup_backend(e, &key->addr, instance_port) : endpoint_lookup_dip(e, &key->addr);
+	if (d == nullptr || endpoint_instance_port(e, d) != instance_port)
+		return none;
+	return store_lookup_member(store, &addr, &key->addr) == nullptr ? none : (struct marked_backend){ vip, e, d };
+}
+
+struct object_key marks_key_of_backend(const struct ip_addr *vip, const struct endpoint *e,
+                                       const struct endpoint_dip *d)
+{
+	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, &d->dip);
+	health_key_format(vip, e->protocol, e->port, endpoint_instance_port(e, d), key.name);
+	return key;
 }
 
 bool marks_may_be_unhealthy(const struct store *store, const struct object_key *key)
 {
 	if (key->name[0] == '\0')
 		return !replays_before(store, SCHEMA_ATTACHED) && store_lookup_dip(store, &key->addr) != NULL;
-	return marks_lookup_endpoint(store, key) != NULL;
+	return marks_lookup_backend(store, key).endpoint != nullptr;
 }
 
 bool marks_dip_can_answer(const struct store *store, const struct ip_addr *dip)

@@ -18,8 +18,23 @@
 
 NODISCARD int marks_check_change(const struct cluster_state *s, const struct change *c, struct error *err);
 
-// The endpoint that an unhealthy mark of this key can be of now; NULL: none, and the mark may not be.
-const struct endpoint *marks_lookup_endpoint(const struct store *store, const struct object_key *key);
+struct marked_backend {
+	const struct vip_config *vip;
+	const struct endpoint *endpoint;
+	const struct endpoint_dip *backend;
+};
+
+// Returns the backend that an unhealthy mark of this key can be of now. It is all NULL if the mark may not exist.
+struct marked_backend marks_lookup_backend(const struct store *store, const struct object_key *key);
+
+static inline bool marked_backend_is_probed(struct marked_backend b)
+{
+	return b.endpoint != nullptr && endpoint_is_probed(b.endpoint, b.backend);
+}
+
+// Returns the key of the unhealthy mark of one of the endpoint's own backends.
+struct object_key marks_key_of_backend(const struct ip_addr *vip, const struct endpoint *e,
+                                       const struct endpoint_dip *d);
 
 // Could there be an unhealthy mark of this key now: of an endpoint, or of the port of a VM?
 bool marks_may_be_unhealthy(const struct store *store, const struct object_key *key);

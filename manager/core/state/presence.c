@@ -4,6 +4,7 @@
 #include "common/base/scope.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
+#include "common/model/priorities.h"
 #include "common/model/replay/old_schemas.h"
 
 static uint32_t count_present(const struct endpoint_verdict *v)
@@ -45,26 +46,35 @@ static bool may_be_searched(const struct store *store, const struct ip_addr *add
 	return host != nullptr && host->knows_search;
 }
 
-// Sorts the DIPs of an endpoint's generations by whether its probe lets them keep clients.
+// Returns true if an instance of this listed address is healthy, and not outside the serving priorities.
+static bool has_healthy_instance(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
+                                 const struct endpoint_dip *d, uint64_t serving)
+{
+	for (; d != nullptr; d = endpoint_next_instance(e, d))
+		if (store_lookup_backend_health(store, vip, e, d) == nullptr &&
+		    !priorities_outrank(serving, endpoint_dip_priority(d)))
+			return true;
+	return false;
+}
+
+// Sorts the DIPs of an endpoint's generations by whether their health and priority let them keep clients.
 static int classify_members(const struct store *store, const struct vip_config *vip, const struct endpoint_history *h,
                             struct addr_list *eligible, struct addr_list *ineligible)
 {
 	const struct vip_history *before = store_lookup_history(store, &vip->vip);
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, h->protocol, h->port);
 	const bool trusts_removed = e->probe.type == PROBE_NONE || replays_before(store, SCHEMA_CLUSTERS);
-	struct object_key key = { .kind = OBJECT_UNHEALTHY };
-	endpoint_key_format(&vip->vip, h->protocol, h->port, key.name);
+	const uint64_t serving = store->schema >= SCHEMA_EXPLICIT ? priorities_find_serving(e, h) : 0;
 	SCOPED_MEMORY struct ip_addr *dips = nullptr;
 	uint32_t n = 0;
 	TRY(endpoint_history_list_dips(h, &dips, &n));
 	for (uint32_t i = 0; i < n; i++) {
-		key.addr = dips[i];
-		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != nullptr;
-		const bool is_eligible = is_listed
-		                             ? store_lookup_mark(store, &key) == nullptr
-		                             : trusts_removed && before != nullptr && vip_history_is_keeper(before, &key.addr);
-		const bool may_be_asked = h->n_merged == 0 || may_be_searched(store, &key.addr);
-		TRY(addr_list_append(is_eligible && may_be_asked ? eligible : ineligible, &key.addr));
+		const struct endpoint_dip *listed = endpoint_lookup_dip(e, &dips[i]);
+		const bool was_keeper = before != nullptr && vip_history_is_keeper(before, &dips[i]);
+		const bool is_eligible = listed != nullptr ? has_healthy_instance(store, &vip->vip, e, listed, serving)
+		                                           : trusts_removed && was_keeper && !priorities_outrank(serving, 1);
+		const bool may_be_asked = h->n_merged == 0 || may_be_searched(store, &dips[i]);
+		TRY(addr_list_append(is_eligible && may_be_asked ? eligible : ineligible, &dips[i]));
 	}
 	return 0;
 }

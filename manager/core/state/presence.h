@@ -5,7 +5,8 @@
 //             overload may be what fails the probes. A VIP may have a history for its weight alone
 //   keepers   DIPs of endpoints by client against which nothing is said but a drain. Nobody probes a DIP that an endpoint no longer lists,
 //             so it stays a keeper only if it was one. The endpoint must also have no probe: a silent connection
-//             would otherwise tie its client to a server whose failure nobody sees
+//             would otherwise tie its client to a server whose failure nobody sees. A DIP outside the serving
+//             priorities is none
 //   wanted    the servers' own addresses that are attached and not drained. Muxes get no
 //             drains, and would otherwise not know whether a server that reports to serve may get clients
 //

@@ -83,6 +83,8 @@ int slow_start_apply(const struct slow_start_facts *facts, struct endpoint_histo
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
+		if (i > 0 && ip_addr_equal(dip, &e->dips[i - 1].dip))
+			continue;
 		const struct dip_start *known = endpoint_history_lookup_start(old, dip);
 		struct dip_start *s = &h->starts[h->n_starts];
 		if (known != nullptr)

@@ -1,6 +1,7 @@
 #include "manager/core/state/vip_health.h"
 
 #include "common/base/text.h"
+#include "common/model/priorities.h"
 #include "common/model/stored_causes.h"
 
 struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const struct vip_config *vip,
@@ -88,12 +89,17 @@ struct vip_health vip_health_among(const struct store *troubled, const struct vi
 	struct vip_health h = { .n_endpoints = vip->n_endpoints + vip_config_has_vm(vip),
 		                    .n_dips = vip_config_has_vm(vip) };
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
-		const uint32_t n_backups = endpoint_count_backups(e);
+		struct priority_counts counts = {};
+		for (uint32_t i = 0; i < e->n_dips; i++)
+			counts.n_eligible[endpoint_dip_priority(&e->dips[i])]++;
+		const struct priority_choice choice = priorities_choose(e, &counts, 1);
+		for (uint32_t priority = 2; priority <= LIMIT_PRIORITY; priority++) {
+			if (priority <= choice.last)
+				h.n_serving_backups += counts.n_eligible[priority];
+			else
+				h.n_idle_backups += counts.n_eligible[priority];
+		}
 		h.n_dips += e->n_dips;
-		if (endpoint_needs_backups(e, e->n_dips - n_backups))
-			h.n_serving_backups += n_backups;
-		else
-			h.n_idle_backups += n_backups;
 	}
 	h.n_fit = h.n_dips - h.n_idle_backups;
 	return h;

@@ -43,7 +43,7 @@ uint32_t vip_config_weight(const struct vip_config *vip)
 {
 	uint32_t n = 256 + 16 * vip->n_snat_dips + (uint32_t)sizeof(struct label) * vip->n_labels;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		n += 256 + 24 * vip->endpoints[i].n_dips;
+		n += 256 + 24 * vip->endpoints[i].n_dips + 640 * vip->endpoints[i].n_own_probes;
 	return n;
 }
 

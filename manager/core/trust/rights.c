@@ -228,9 +228,10 @@ static int check_dip_of_vip(const struct author *a, const struct vip_config *old
 // they count too.
 static bool keeps_use(const struct endpoint *old, const struct endpoint *e, const struct endpoint_dip *dip)
 {
-	const struct endpoint_dip *was = old != nullptr ? endpoint_lookup_dip(old, &dip->dip) : nullptr;
-	return was != nullptr && was->port == dip->port && endpoint_last_port(e) <= endpoint_last_port(old) &&
-	       (e->probe.type == PROBE_NONE || fields_equal(&probe_record, &old->probe, &e->probe));
+	const struct endpoint_dip *was = old != nullptr ? endpoint_lookup_backend(old, &dip->dip, dip->port) : nullptr;
+	return was != nullptr && endpoint_last_port(e) <= endpoint_last_port(old) &&
+	       (!endpoint_is_probed(e, dip) ||
+	        fields_equal(&probe_record, endpoint_probe_of(old, was), endpoint_probe_of(e, dip)));
 }
 
 static bool keeps_snat(const struct vip_config *old, const struct ip_addr *dip)

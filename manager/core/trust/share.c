@@ -47,7 +47,8 @@ uint32_t share_document_bytes(const struct vip_config *vip, const struct securit
 	if (vip == nullptr)
 		return n;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		n += ENDPOINT_WITH_PROBE + SHARE_ENTRY_BYTES * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
+		n += ENDPOINT_WITH_PROBE * (1 + vip->endpoints[i].n_own_probes) +
+		     SHARE_ENTRY_BYTES * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
 	// A VIP without these fields must count as it does in old logs. SHARE_VIP_BYTES covers their unused room.
 	if (vip_has_naming(vip))
 		n += NAMING + LABEL * vip->n_labels;

@@ -12,6 +12,8 @@ struct noticed_backend {
 	bool is_chosen; // it owns a bucket of an endpoint that accepts connections
 	bool is_bypassed; // its probe fails, and not even a pin leads to it
 	bool has_local_rival; // a chosen DIP of its endpoint is on the mux's own server
+	bool is_outranked; // the endpoint fences its priorities, and no chosen DIP has this one's
+	struct ip_addr successor; // of an outranked backend: a chosen DIP
 	enum backend_role sent;
 };
 
@@ -83,14 +85,19 @@ static bool needs_notices(const struct role_source *from, const struct vip_confi
 }
 
 struct endpoint_use {
+	const struct vip_config *vip;
 	const struct endpoint *config;
 	const struct vip_entry *entry;
 	bool *is_chosen; // for each DIP of the entry
 	bool has_local_choice;
+	const struct endpoint_history *history;
+	uint64_t priorities; // of the chosen DIPs, if the endpoint fences the others
+	struct ip_addr last_choice;
 };
 
 static void find_choices(struct endpoint_use *use, const struct role_source *from)
 {
+	const bool is_fenced = priorities_are_fenced(use->vip, use->config);
 	const struct vip_entry *entry = use->entry;
 	if (vip_entry_is_refusing(entry))
 		return;
@@ -99,9 +106,30 @@ static void find_choices(struct endpoint_use *use, const struct role_source *fro
 	for (uint32_t i = 0; i < entry->dips->n; i++) {
 		struct ip_addr dip;
 		addr_handles_expand(from->tables->handles, entry->dips->items[i], dip.bytes);
-		if (use->is_chosen[i] && node_info_shares(host_of_dip(from->store, &dip), &from->avoided->own))
-			use->has_local_choice = true;
+		if (!use->is_chosen[i])
+			continue;
+		use->has_local_choice |= node_info_shares(host_of_dip(from->store, &dip), &from->avoided->own);
+		use->last_choice = dip;
+		if (is_fenced)
+			use->priorities |= 1ull << priorities_of_address(use->config, use->history, &dip);
 	}
+}
+
+// A mux or a leader that has been cut off or stalled finds the right backend lost, until the next probes arrive.
+static bool is_outranked(const struct role_source *from, const struct endpoint_use *use, const struct ip_addr *dip)
+{
+	const uint8_t priority = priorities_of_address(use->config, use->history, dip);
+	if (!priorities_outrank(use->priorities, priority))
+		return false;
+	const bool would_fail_back = !use->vip->has_manual_failback && use->priorities % (1ull << priority) == 0;
+	const struct vip_history *history = store_lookup_history(from->store, &use->vip->vip);
+	if (would_fail_back && history != nullptr && vip_history_is_silent(history, dip))
+		return false;
+	const struct avoided_dip *avoided = keyed_array_lookup(&from->avoided->dips, dip);
+	if (avoided == nullptr || avoided->reach[REACH_FOR_SESSIONS] == REACH_WHOLE)
+		return true;
+	const bool is_present = use->history == nullptr || generation_has_dip(endpoint_history_present(use->history), dip);
+	return avoided->reach[REACH_FOR_SESSIONS] == REACH_RETURNING && !is_present && !from->avoided->is_cut_off;
 }
 
 static int add_backend(struct noticed_vip *v, const struct role_source *from, const struct endpoint_use *use,
@@ -121,7 +149,9 @@ static int add_backend(struct noticed_vip *v, const struct role_source *from, co
 	all[at] = (struct noticed_backend){ .key = key,
 		                                .is_chosen = idx != NOT_A_DIP && use->is_chosen[idx],
 		                                .is_bypassed = idx == NOT_A_DIP && is_failing(from, &key),
-		                                .has_local_rival = use->has_local_choice };
+		                                .has_local_rival = use->has_local_choice,
+		                                .is_outranked = is_outranked(from, use, dip),
+		                                .successor = use->last_choice };
 	return 0;
 }
 
@@ -135,12 +165,14 @@ static int add_endpoint(struct noticed_vip *v, const struct role_source *from, c
 	SCOPED_MEMORY bool *is_chosen = memory_array(entry->dips->n, sizeof *is_chosen);
 	if (is_chosen == nullptr)
 		return ERR_NO_MEMORY;
-	struct endpoint_use use = { .config = e, .entry = entry, .is_chosen = is_chosen };
+	const struct endpoint_history *h =
+		vip_history_lookup(store_lookup_history(from->store, &v->vip), e->protocol, e->port);
+	struct endpoint_use use = {
+		.vip = store_lookup_vip(from->store, &v->vip), .config = e, .entry = entry, .is_chosen = is_chosen, .history = h
+	};
 	find_choices(&use, from);
 	for (uint32_t i = 0; i < e->n_dips; i++)
 		TRY(add_backend(v, from, &use, &e->dips[i].dip));
-	const struct endpoint_history *h =
-		vip_history_lookup(store_lookup_history(from->store, &v->vip), e->protocol, e->port);
 	struct history_walk walk = {};
 	for (const struct ip_addr *dip; h != nullptr && (dip = endpoint_history_next_dip(h, &walk)) != nullptr;)
 		TRY(add_backend(v, from, &use, dip));
@@ -199,13 +231,27 @@ int role_notices_follow(struct role_notices *r, const struct role_source *from, 
 
 // ---- Roles ----
 
-static enum backend_role role_in_spread_vip(const struct vip_config *vip, enum vip_presence presence,
-                                            const struct noticed_backend *b)
+// One mux's notice is enough to fence a backend. Without a leader, a mux's choice may be out of date, so it must have
+// heard that the chosen backend serves.
+static bool may_fence(const struct role_source *from, const struct noticed_backend *b)
+{
+	struct backend_key key = b->key;
+	key.dip = b->successor;
+	const struct backend_report *report = keyed_array_lookup(&from->avoided->reports, &key);
+	if (is_failing(from, &key))
+		return false;
+	return from->avoided->has_leader || (report != nullptr && report->until_us[BACKEND_SERVES] != 0);
+}
+
+static enum backend_role role_in_spread_vip(const struct role_source *from, const struct vip_config *vip,
+                                            enum vip_presence presence, const struct noticed_backend *b)
 {
 	if (presence < PRESENCE_SHARED)
 		return BACKEND_ROLE_NONE;
 	if (b->is_chosen) // one notice revokes the earlier ones
 		return b->sent > BACKEND_ROLE_SERVING ? BACKEND_ROLE_SERVING : BACKEND_ROLE_NONE;
+	if (b->is_outranked && may_fence(from, b))
+		return BACKEND_ROLE_REPLACED;
 	if (b->is_bypassed)
 		return BACKEND_ROLE_STANDBY;
 	return vip->closes_on_failover ? BACKEND_ROLE_UNUSED : BACKEND_ROLE_NONE;
@@ -240,7 +286,7 @@ static bool write_note(const struct role_source *from, const struct noticed_vip 
 	if (vip->stays_at_holder)
 		b->sent = (uint8_t)role_in_holder_vip(v->presence, b, node_info_shares(host, &from->avoided->own));
 	else
-		b->sent = (uint8_t)role_in_spread_vip(vip, v->presence, b);
+		b->sent = (uint8_t)role_in_spread_vip(from, vip, v->presence, b);
 	if (b->sent == BACKEND_ROLE_NONE)
 		return false;
 	const struct path_probe probe = role_notice_to_probe(&(struct role_notice){

@@ -25,7 +25,7 @@ enum vip_presence {
 struct role_source {
 	const struct store *store;
 	const struct mux_tables *tables;
-	const struct avoided *avoided; // a step reads only `own`
+	const struct avoided *avoided;
 	enum vip_presence (*find_presence)(const struct vip_config *vip, const void *user);
 	const void *user;
 };

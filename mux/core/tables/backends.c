@@ -9,7 +9,9 @@
 
 struct endpoint_view backends_view(const struct stand_in_source *from)
 {
-	struct endpoint_view v = { .from = from, .vip = store_lookup_history(from->store, &from->vip->vip) };
+	struct endpoint_view v = { .from = from,
+		                       .vip = store_lookup_history(from->store, &from->vip->vip),
+		                       .priorities = { .first = 1, .last = LIMIT_PRIORITY } };
 	v.history = vip_history_lookup(v.vip, from->config->protocol, from->config->port);
 	return v;
 }
@@ -19,10 +21,14 @@ void backends_assess(struct endpoint_view *v)
 	const struct endpoint *e = v->from->config;
 	if (endpoint_count_backups(e) == 0)
 		return;
-	uint32_t n_eligible = 0;
-	for (uint32_t i = 0; i < e->n_dips; i++)
-		n_eligible += !e->dips[i].is_backup && backend_of(v, &e->dips[i].dip).rank == RANK_USUAL;
-	v->needs_backups = endpoint_needs_backups(e, n_eligible);
+	struct priority_counts counts = {};
+	for (const struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++) {
+		const struct backend b = backend_of(v, &d->dip);
+		const bool is_idle = b.is_present && !endpoint_history_serves(v->history, d);
+		if (b.rank == RANK_USUAL && b.priority == endpoint_dip_priority(d) && !is_idle)
+			counts.n_eligible[b.priority]++;
+	}
+	v->priorities = priorities_choose(e, &counts, priorities_find_kept(v->from->vip, e, e, v->history));
 }
 
 bool backends_have_flows_at_holders(const struct stand_in_source *from)
@@ -92,9 +98,9 @@ static bool has_agent(const struct node_info *host)
 
 // Returns true if the VIP would rather serve nobody than use a DIP whose probe fails. That DIP may be a database's
 // replica.
-static bool must_pass_probe(const struct stand_in_source *from)
+static bool must_pass_probe(const struct stand_in_source *from, const struct backend *b)
 {
-	return from->vip->when_all_down != ALL_DOWN_SEND && from->config->probe.type != PROBE_NONE;
+	return from->vip->when_all_down != ALL_DOWN_SEND && b->has_probe;
 }
 
 // Returns the flaws of a DIP that is or may be drained or removed. Only a history with wanted servers can say so.
@@ -114,7 +120,7 @@ static uint32_t find_drain(const struct endpoint_view *v, const struct ip_addr *
 	const bool is_overruled = !from->avoided->has_leader || backend_is_written_off(v, dip);
 	if (serves && is_overruled && !b->is_remote && backends_is_active_holder(from))
 		return 0;
-	const bool may_be_tried = b->reach != REACH_LOST && (serves || b->fails || !must_pass_probe(from));
+	const bool may_be_tried = b->reach != REACH_LOST && (serves || b->fails || !must_pass_probe(from, b));
 	return !from->avoided->has_leader && may_be_tried ? FLAW_LEFT_OUT : FLAW_DETACHED;
 }
 
@@ -124,20 +130,19 @@ static uint32_t find_health(const struct endpoint_view *v, const struct backend 
 	if (serves)
 		return 0;
 	if (b->fails || vip_history_is_down(v->vip, v->history))
-		return FLAW_UNHEALTHY | (must_pass_probe(v->from) || !b->is_present ? FLAW_UNSAFE : 0);
+		return FLAW_UNHEALTHY | (must_pass_probe(v->from, b) || !b->is_present ? FLAW_UNSAFE : 0);
 	return b->reach == REACH_RETURNING && b->is_decided_here ? FLAW_UNPROVEN : 0;
 }
 
 // Without a probe, only the next clients can show that a failing DIP serves again.
 static bool is_down(const struct endpoint_view *v, const struct backend *b, bool serves)
 {
-	const bool has_probe = v->from->config->probe.type != PROBE_NONE;
 	if (!b->is_listed || (b->flaws & (FLAWS_UNABLE | FLAW_LOST)) != 0)
 		return true;
 	if (serves || b->fails)
-		return b->fails && has_probe;
+		return b->fails && b->has_probe;
 	const bool is_refusing = v->history != nullptr && v->history->is_refusing;
-	return is_refusing || vip_history_is_withdrawn(v->vip) || (b->has_returned && has_probe);
+	return is_refusing || vip_history_is_withdrawn(v->vip) || (b->has_returned && b->has_probe);
 }
 
 static uint32_t choose_reach_kind(const struct stand_in_source *from)
@@ -155,6 +160,8 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	const struct endpoint_dip *listed = endpoint_lookup_dip(from->config, dip);
 	const struct node_info *host = backend_lookup_host(from, dip);
 	struct backend b = { .weight = listed != nullptr ? listed->weight : 1,
+		                 .priority = priorities_of_address(from->config, v->history, dip),
+		                 .has_probe = endpoint_is_probed(from->config, listed),
 		                 .is_present = listed != nullptr,
 		                 .is_listed = listed != nullptr && has_agent(host),
 		                 .is_decided_here =
@@ -182,8 +189,8 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		serves = b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
 	flaws |= find_drain(v, dip, &b, serves) | find_health(v, &b, serves);
-	if (listed != nullptr && listed->is_backup)
-		flaws |= backend_backup_flaw(flaws, v->needs_backups);
+	if (listed != nullptr)
+		flaws |= backend_priority_flaw(v->priorities, b.priority, flaws);
 	b.flaws = (uint16_t)flaws;
 	// A host that still reports is only out of reach of tunnels, which must not make a drained server the last resort.
 	b.rank = backend_rank_of(b.fails ? b.flaws & ~FLAW_LOST : b.flaws);

@@ -74,7 +74,7 @@ struct endpoint_view {
 	const struct stand_in_source *from;
 	const struct vip_history *vip;
 	const struct endpoint_history *history;
-	bool needs_backups; // backends_assess sets it
+	struct priority_choice priorities; // backends_assess sets it
 };
 
 struct backend {
@@ -82,6 +82,8 @@ struct backend {
 	enum backend_rank rank;
 	uint16_t flaws;
 	uint16_t weight;
+	uint8_t priority; // priorities_of_address
+	bool has_probe;
 	bool is_present; // in the leader's last generation
 	bool is_approved; // it is present, or a backup that the leader has left out only for lack of need
 	bool is_listed; // by the configuration, and attached to a host with an agent
@@ -97,7 +99,7 @@ struct backend {
 // Returns the view of an endpoint, with its history looked up. It is not assessed yet.
 struct endpoint_view backends_view(const struct stand_in_source *from);
 
-// Completes a view for backend_of: decides whether the mux may avoid DIPs, and whether the endpoint needs its backups.
+// Completes a view for backend_of: decides which priorities serve.
 void backends_assess(struct endpoint_view *v);
 
 // Returns false if the mux knows nothing that could change the endpoint's table. It is a quick test, so true proves
@@ -117,8 +119,10 @@ bool backend_is_local(const struct stand_in_source *from, const struct ip_addr *
 // Returns true if the leader has recorded the DIP as silent or gone.
 bool backend_is_written_off(const struct endpoint_view *v, const struct ip_addr *dip);
 
-// Returns a backend's sort key. The DIPs with the lowest value get the new connections.
+// Returns a backend's sort key. The DIPs with the lowest value get the new connections. Within a rank of backends that
+// are not eligible, those that the leader has chosen come first, and then the best priority.
 static inline uint32_t backend_order(const struct backend *b)
 {
-	return 2 * b->rank + b->is_remote;
+	const uint32_t priority = b->is_present || (b->flaws & FLAW_BACKUP) == 0 ? 1 : b->priority;
+	return 2 * (b->rank * LIMIT_PRIORITY + priority - 1) + b->is_remote;
 }

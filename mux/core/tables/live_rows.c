@@ -21,9 +21,9 @@ static void mark_bucket_owners(const struct mux_tables *t, const struct vip_entr
 	for (uint32_t bucket = 0; bucket < entry->n_buckets; bucket++) {
 		struct ip_addr dip;
 		addr_handles_expand(t->handles, vip_entry_dip(entry, vip_entry_bucket(entry, bucket)), dip.bytes);
-		const struct endpoint_dip *listed = endpoint_lookup_dip(e, &dip);
-		if (listed != nullptr)
-			rows[listed - e->dips].is_used = true;
+		for (const struct endpoint_dip *d = endpoint_lookup_dip(e, &dip); d != nullptr;
+		     d = endpoint_next_instance(e, d))
+			rows[d - e->dips].is_used = true;
 	}
 }
 

@@ -91,9 +91,9 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 	struct dip_walk w = {};
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != nullptr;) {
 		const struct backend b = backend_of(&v, dip);
-		const uint64_t facts = (uint64_t)b.weight << 32 | (uint64_t)b.flaws << 16 | b.reach << 8 | b.is_given_up << 5 |
-		                       b.is_listed << 4 | b.is_decided_here << 3 | b.has_returned << 2 | b.is_down << 6 |
-		                       b.fails << 1 | b.is_remote;
+		const uint64_t facts = (uint64_t)b.priority << 48 | (uint64_t)b.weight << 32 | (uint64_t)b.flaws << 16 |
+		                       b.reach << 8 | b.is_given_up << 5 | b.is_listed << 4 | b.is_decided_here << 3 |
+		                       b.has_returned << 2 | b.is_down << 6 | b.fails << 1 | b.is_remote;
 		is_unsettled |= unsettles(&v, dip, &b);
 		best = b.rank < best ? b.rank : best;
 		worst_present = b.is_present && b.rank > worst_present ? b.rank : worst_present;
@@ -247,8 +247,10 @@ static bool must_all_obey(const struct draft *d, const struct stand_in_table *t)
 {
 	const struct stand_in_source *from = d->view.from;
 	bool avoids_member = false;
-	for (uint32_t i = 0; i < d->n_dips; i++)
-		avoids_member |= d->backends[i].is_present && backend_order(&d->backends[i]) != d->best;
+	for (const struct backend *b = d->backends; b < d->backends + d->n_dips; b++) {
+		const bool may_be_member = b->is_present || (b->is_approved && b->reach == REACH_LOST); // an idle backup too
+		avoids_member |= may_be_member && backend_order(b) != d->best;
+	}
 	const bool is_harmless = t->n_dips <= 1 || (from->config->protocol == IP_PROTO_TCP && !t->is_by_client);
 	return !from->avoided->has_leader && avoids_member && is_harmless;
 }

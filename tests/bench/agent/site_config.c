@@ -114,7 +114,9 @@ static void add_endpoint(struct vip_config *config, const struct site_vip *v)
 	e->n_access = make_access(v, &e->access);
 	e->dips = memory_array(e->n_dips, sizeof *e->dips);
 	for (uint32_t i = 0; i < e->n_dips; i++)
-		e->dips[i] = (struct endpoint_dip){ dip_at(v, i), v->has_range ? 0 : site_dip_port(v, SITE_PORT), 1, false };
+		e->dips[i] = (struct endpoint_dip){ .dip = dip_at(v, i),
+			                                .port = v->has_range ? 0 : site_dip_port(v, SITE_PORT),
+			                                .weight = 1 };
 }
 
 // The last DIP has joined lately.

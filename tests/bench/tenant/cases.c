@@ -70,7 +70,7 @@ static void add_endpoints(struct vip_config *vip, uint32_t n_endpoints, uint32_t
 		CHECK(text_format(e->name, sizeof e->name, "e%u", i));
 		e->dips = memory_array(n / n_endpoints, sizeof *e->dips);
 		for (; e->n_dips < n / n_endpoints; e->n_dips++)
-			e->dips[e->n_dips] = (struct endpoint_dip){ dip_at(block, first++), 80, 1, false };
+			e->dips[e->n_dips] = (struct endpoint_dip){ .dip = dip_at(block, first++), .port = 80, .weight = 1 };
 	}
 }
 

@@ -589,7 +589,9 @@ struct vip_config *fixture_as_is(const char *addr)
 	const char *dip = is_v4 ? "10.1.1.11" : fixture_ip6("10.1.1.11");
 	struct endpoint *web = test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, dip, 80);
 	web->dips = memory_resize(web->dips, ++web->n_dips, sizeof *web->dips);
-	web->dips[1] = (struct endpoint_dip){ test_addr(is_v4 ? "10.1.1.12" : fixture_ip6("10.1.1.12")), 80, 1, false };
+	web->dips[1] = (struct endpoint_dip){ .dip = test_addr(is_v4 ? "10.1.1.12" : fixture_ip6("10.1.1.12")),
+		                                  .port = 80,
+		                                  .weight = 1 };
 	(void)test_add_endpoint(vip, IP_PROTO_UDP, 53, 0, dip, 53);
 	(void)test_add_endpoint(vip, IP_PROTO_TCP, 5000, 5999, dip, 0);
 	(void)test_add_endpoint(vip, IP_PROTO_UDP, 5000, 5999, dip, 0);

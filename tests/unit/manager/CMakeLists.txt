@@ -30,6 +30,7 @@ ananta_test(manager-state PURE SOURCES core/state/test_cluster_state.c DEPENDS t
 ananta_test(manager-state-property PURE SOURCES core/state/test_state_property.c DEPENDS test_objects)
 ananta_test(manager-generations PURE SOURCES core/state/test_generations.c DEPENDS test_objects)
 ananta_test(manager-backups PURE SOURCES core/state/test_backups.c DEPENDS test_objects)
+ananta_test(manager-priorities PURE SOURCES core/state/test_priorities.c DEPENDS test_objects)
 ananta_test(manager-withdrawal PURE SOURCES core/state/test_withdrawal.c DEPENDS test_objects)
 ananta_test(manager-presence PURE SOURCES core/state/test_presence.c DEPENDS test_objects test_vips)
 ananta_test(manager-generations-property PURE SOURCES core/state/test_generations_property.c DEPENDS test_objects)

@@ -67,6 +67,8 @@ static struct endpoint_dip parse_dip(const char *word)
 	CHECK(ip_endpoint_parse(endpoint, &d.dip, &d.port, NULL) == 0);
 	if (star != NULL)
 		d.weight = (uint16_t)number(star + 1);
+	if (d.is_backup && strchr(word, '!')[1] > '2') // "!3"
+		d.priority = (uint8_t)number(strchr(word, '!') + 1);
 	return d;
 }
 
@@ -167,6 +169,7 @@ static struct vip_config *parse_vip(struct words *w)
 		vip->when_all_down = value != 0 ? ALL_DOWN_REFUSE : ALL_DOWN_SEND;
 	if (take_option(w, "withdraw", &value) && value != 0)
 		vip->when_all_down = ALL_DOWN_WITHDRAW;
+	vip->has_manual_failback = take_option(w, "manual", &value);
 	while (strcmp(peek(w), ";") != 0) {
 		const char *name = next(w);
 		if (strcmp(name, ",") == 0)
@@ -305,6 +308,9 @@ static void parse_unhealthy(struct words *w, const char *dip, struct change *c)
 	const char *vip = next(w);
 	const char *protocol = next(w);
 	CHECK(text_format(c->key.name, sizeof c->key.name, "%s %s %s", vip, protocol, next(w)));
+	uint64_t instance;
+	if (take_option(w, "to", &instance))
+		text_format(strchr(c->key.name, '\0'), sizeof " to 65535", " to %u", (unsigned)instance);
 }
 
 static void parse_cause(struct words *w, struct mark_info *mark)

@@ -141,6 +141,23 @@ START_TEST(a_rule_of_the_operator_waits_for_all_nodes)
 }
 END_TEST
 
+#define ATTACH(n) "ctl host attach host1 --name vm" #n " --interface vm" #n " --dip 10.1.1.1" #n " --tenant shop"
+
+START_TEST(a_third_priority_and_a_second_instance_wait_for_all_programs)
+{
+	begin();
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	CHECK_RUN(ATTACH(1) " && " ATTACH(2), 0, "attached");
+	CHECK_RUN("ctl vip create web --address 203.0.113.10 --port 80 --to vm1,vm2 --ordered", 3, "created");
+	CHECK_RUN("ctl vip add-backend web 10.1.1.11:81", 1, "knows schema 16, not 17");
+	CHECK_RUN("ctl vip add-backend web 10.1.1.12 --priority 3", 1, "knows schema 16, not 17");
+	upgrade_manager();
+	CHECK_RUN("ctl vip add-backend web 10.1.1.11:81", 1, "cluster finalize");
+	CHECK_RUN("ctl vip set web dips+=10.1.1.11:81", 0, "raises the site's schema");
+	end();
+}
+END_TEST
+
 START_TEST(a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing)
 {
 	begin();
@@ -169,8 +186,6 @@ START_TEST(finalize_waits_for_a_mux_that_would_miss_an_inherited_value)
 }
 END_TEST
 
-#define ATTACH(n) "ctl host attach host1 --name vm" #n " --interface vm" #n " --dip 10.1.1.1" #n " --tenant shop"
-
 START_TEST(vms_are_closed_only_from_finalize_on_and_once_all_nodes_know_it)
 {
 	begin();
@@ -197,4 +212,5 @@ END_TEST
 SUITE_MAIN("too early", vms_are_closed_only_from_finalize_on_and_once_all_nodes_know_it,
            a_new_setting_raises_the_schema_once_all_programs_know_it, a_rule_of_the_operator_waits_for_all_nodes,
            a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing,
+           a_third_priority_and_a_second_instance_wait_for_all_programs,
            finalize_waits_for_a_mux_that_would_miss_an_inherited_value)

@@ -27,7 +27,12 @@ void agent_live_report(const struct probes *probes, const struct port_watch *por
 		const struct probe_health *health = &probes->targets[e->target].health;
 		struct live_row row = { .vip = e->vip, .dip = e->dip, .port = e->port, .protocol = e->protocol };
 		row.is_failing = health->verdict == PROBE_UNHEALTHY;
-		if (row.is_failing || health->verdict == PROBE_HEALTHY)
+		struct live_row *last = report.n > 0 ? &report.rows[report.n - 1] : nullptr;
+		const bool is_further = last != nullptr && last->port == e->port && last->protocol == e->protocol &&
+		                        ip_addr_equal(&last->dip, &e->dip) && ip_addr_equal(&last->vip, &e->vip);
+		if (is_further && health->verdict == PROBE_HEALTHY) // an address fails only with all its instances
+			*last = row;
+		else if (!is_further && health->verdict != PROBE_UNKNOWN)
 			add_row(&report, row, health->cause);
 	}
 	*ret_report = report;

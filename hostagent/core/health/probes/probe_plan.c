@@ -44,15 +44,38 @@ static struct ip_addr private_address_of(const struct store *store, const struct
 	return network != NULL && network_to_address(network, dip, &address) ? address : (struct ip_addr){ 0 };
 }
 
+// The last backup at a port of its own is a maintenance page, which answers with 503 and lacks the service's paths.
+static bool is_maintenance_page(const struct endpoint *e, const struct endpoint_dip *page)
+{
+	if (!page->is_backup || page->own_probe != 0 || e->probe.port != 0 || e->min_backends > 1)
+		return false;
+	const uint8_t priority = endpoint_dip_priority(page);
+	bool has_service = false;
+	for (const struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++) {
+		if (endpoint_dip_priority(d) > priority || (endpoint_dip_priority(d) < priority && d->port == page->port))
+			return false;
+		has_service |= endpoint_dip_priority(d) < priority;
+	}
+	return has_service;
+}
+
 static struct wish make_wish(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                              const struct endpoint_dip *d)
 {
 	struct wish w = {
-		.what = probe_what_of(&e->probe, d),
-		.endpoint = { .dip = d->dip, .vip = vip->vip, .protocol = e->protocol, .port = e->port },
-		.probe = &e->probe,
+		.what = probe_what_of(endpoint_probe_of(e, d), d),
+		.endpoint = { .dip = d->dip,
+		              .vip = vip->vip,
+		              .protocol = e->protocol,
+		              .port = e->port,
+		              .instance_port = endpoint_instance_port(e, d) },
+		.probe = endpoint_probe_of(e, d),
 		.tenant = (uint8_t)hash_bytes(vip->tenant, strlen(vip->tenant), 0),
 	};
+	if (w.what.expect_min != 0 && is_maintenance_page(e, d)) {
+		w.what.expect_min = 100;
+		w.what.expect_max = 599;
+	}
 	w.what.private_address = private_address_of(store, vip, &d->dip);
 	w.what.is_machine = dip_info_is_machine(store_lookup_dip(store, &d->dip));
 	if (w.what.is_machine && e->as_is && is_at_service_port(e, w.what.port))
@@ -72,9 +95,9 @@ static bool next_wish(struct wish_walk *w, struct wish *ret_wish)
 {
 	for (; w->vip != NULL && w->endpoint < w->vip->n_endpoints; w->endpoint++, w->dip = 0) {
 		const struct endpoint *e = &w->vip->endpoints[w->endpoint];
-		while (e->probe.type != PROBE_NONE && w->dip < e->n_dips) {
+		while ((e->probe.type != PROBE_NONE || e->n_own_probes > 0) && w->dip < e->n_dips) {
 			const struct endpoint_dip *d = &e->dips[w->dip++];
-			if (!agent_config_dip_is_local(w->store, w->host, &d->dip))
+			if (!endpoint_is_probed(e, d) || !agent_config_dip_is_local(w->store, w->host, &d->dip))
 				continue;
 			*ret_wish = make_wish(w->store, w->vip, e, d);
 			return true;
@@ -190,13 +213,15 @@ static int compare_endpoints(const void *a, const void *b)
 		order = ip_addr_compare(&x->vip, &y->vip);
 	if (order == 0)
 		order = (int)x->protocol - y->protocol;
-	return order != 0 ? order : (int)x->port - y->port;
+	if (order == 0)
+		order = (int)x->port - y->port;
+	return order != 0 ? order : (int)x->instance_port - y->instance_port;
 }
 
-bool probes_is_unhealthy(const struct probes *p, const struct probe_endpoint *key)
+enum probe_verdict probes_find_verdict(const struct probes *p, const struct probe_endpoint *key)
 {
 	const struct probe_endpoint *e = sorted_lookup(key, p->endpoints, p->n_endpoints, sizeof *e, compare_endpoints);
-	return e != NULL && p->targets[e->target].health.verdict == PROBE_UNHEALTHY;
+	return e != nullptr ? p->targets[e->target].health.verdict : PROBE_UNKNOWN;
 }
 
 static void keep_endpoint(const struct probes *p, struct probe_endpoint *e)

@@ -262,6 +262,7 @@ static struct probe_result result_of(const struct probe_endpoint *e, const struc
 		.vip = e->vip,
 		.protocol = e->protocol,
 		.port = e->port,
+		.instance_port = e->instance_port,
 		.is_healthy = h->verdict == PROBE_HEALTHY,
 	};
 	memcpy(r.cause, h->cause, sizeof r.cause);
@@ -318,7 +319,8 @@ const struct probe_endpoint *probes_next_word(struct probes *p)
 	for (uint32_t i = 0; p->has_words && i < p->n_endpoints; i++) {
 		struct probe_endpoint *e = &p->endpoints[i];
 		enum service_health health = health_of(&p->targets[e->target].health);
-		if (health == e->said || e->protocol == IP_PROTO_TCP)
+		if (health == e->said || e->protocol == IP_PROTO_TCP ||
+		    e->instance_port != 0) // modes.h moves an instance's flows
 			continue;
 		e->said = health == SERVICE_ILL && e->said == SERVICE_WELL ? SERVICE_DOUBTED : health;
 		return e;

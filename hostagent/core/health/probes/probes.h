@@ -54,6 +54,7 @@ struct probe_endpoint { // a local DIP's part in an endpoint with a probe
 	struct ip_addr dip;
 	struct ip_addr vip;
 	uint16_t port;
+	uint16_t instance_port; // endpoint_instance_port
 	uint8_t protocol;
 	bool is_told; // the leader that there is now knows of `told`
 	bool is_new; // it came while a leader had this agent's reports, and not with the agent's start
@@ -82,7 +83,7 @@ struct probes {
 	uint32_t n_targets;
 	uint32_t n_endpoints;
 	struct probe_target *targets; // by what they are
-	struct probe_endpoint *endpoints; // by DIP, VIP, protocol, port
+	struct probe_endpoint *endpoints; // by DIP, VIP, protocol, port, instance
 	struct due_queue queue; // targets whose port is open and that are not being probed
 	bool queue_is_stale;
 	bool is_up; // there is a link to a leader
@@ -143,8 +144,8 @@ const struct probe_endpoint *probes_next_word(struct probes *p);
 // When this backend's probe has last failed; 0: never. O(n).
 struct mono_time probes_last_failure(const struct probes *p, const struct traffic_key *key);
 
-// By DIP, VIP, protocol and port. False for an endpoint without a probe.
-bool probes_is_unhealthy(const struct probes *p, const struct probe_endpoint *key);
+// Returns the verdict on the backend with this DIP, VIP, protocol, port and instance. It is unknown without a probe.
+enum probe_verdict probes_find_verdict(const struct probes *p, const struct probe_endpoint *key);
 
 // Gauges: probes that are due and have not begun; DIPs for which some probe fails.
 uint32_t probes_n_waiting(const struct probes *p, struct mono_time now);

@@ -159,8 +159,8 @@ enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t)
 	e->mtu = reach_mtu(a, t->cookie.port);
 	e->reply_mtu = a->uplink_mtu;
 	e->mss = rewrite_mss(a, t->cookie.port, flow.dip);
-	e->may_open = has_room(a, &flow) && !may_have_earlier_flows(a, t, &flow) && walls_let_begin(a, t, &flow) &&
-	              chain_lets_begin(a, t, &flow);
+	e->may_open = has_room(a, &flow) && !failover_has_other_instance(a, &flow) &&
+	              !may_have_earlier_flows(a, t, &flow) && walls_let_begin(a, t, &flow) && chain_lets_begin(a, t, &flow);
 	t->is_volatile |= !e->may_open; // refusals and earlier flows end with time
 	return PUNT_NONE;
 }

@@ -32,12 +32,18 @@ void agent_use_passive(struct agent *a, const struct passive_table *table)
 	a->news.serial = 0;
 	uint64_t n = 0;
 	for (uint32_t i = 0; i < table->n; i++)
-		n += table->items[i].mode != MODE_UNKNOWN;
+		n += table->items[i].mode != MODE_UNKNOWN && table->items[i].mode != MODE_ACTIVE;
 	if (a->shard.index == HOST_SHARD)
 		__atomic_store_n(&a->counters.backends_passive, n, __ATOMIC_RELAXED);
 }
 
-enum backend_mode failover_find_mode(const struct agent *a, const struct flow_tuple *t)
+// The entries of one address in an endpoint. The first one may be for the whole address.
+struct passive_run {
+	const struct passive_backend *first;
+	const struct passive_backend *end;
+};
+
+static struct passive_run find_entries(const struct agent *a, const struct flow_tuple *t)
 {
 	const struct passive_table *table = &a->failover.passive;
 	struct passive_backend key = {
@@ -45,8 +51,46 @@ enum backend_mode failover_find_mode(const struct agent *a, const struct flow_tu
 	};
 	if (a->config != nullptr && a->config->ranges.n > 0)
 		key.port = agent_config_first_port(a->config, t->vip, t->vip_port, key.protocol);
-	const struct passive_backend *b = sorted_lookup(&key, table->items, table->n, sizeof key, passive_backend_compare);
-	return b != nullptr ? b->mode : MODE_ACTIVE;
+	bool is_found;
+	const uint32_t first = sorted_find(&key, table->items, table->n, sizeof key, passive_backend_compare, &is_found);
+	uint32_t end = first;
+	while (end < table->n && passive_backend_compare_address(&key, &table->items[end]) == 0)
+		end++;
+	return (struct passive_run){ table->items + first, table->items + end };
+}
+
+enum backend_mode failover_find_mode(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct passive_run run = find_entries(a, t);
+	enum backend_mode mode = MODE_ACTIVE;
+	for (const struct passive_backend *b = run.first; b != run.end; b++)
+		if (b->instance_port == 0 || b->instance_port == t->dip_port)
+			mode = b->mode;
+	return mode;
+}
+
+be16 failover_choose_instance(const struct agent *a, const struct flow_tuple *t, uint64_t hash)
+{
+	const struct passive_run run = find_entries(a, t);
+	uint32_t total = 0;
+	for (const struct passive_backend *b = run.first; b != run.end; b++)
+		total += b->share;
+	uint32_t place = hash_reduce(hash, total);
+	for (const struct passive_backend *b = run.first; b != run.end; b++) {
+		if (place < b->share)
+			return b->instance_port;
+		place -= b->share;
+	}
+	return t->dip_port;
+}
+
+bool failover_has_other_instance(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct passive_run run = find_entries(a, t);
+	for (const struct passive_backend *b = run.first; b != run.end; b++)
+		if (b->share != 0 && b->instance_port != t->dip_port)
+			return true;
+	return false;
 }
 
 // ---- Flows ----

@@ -2,6 +2,7 @@
 //
 //   datagrams  --MODE_STANDBY--> UDP_LOST, *muted* while the mode lasts  --the client speaks--> a new flow
 //   TCP        --MODE_CLOSING--> FORBIDDEN, *aborted* for good           --the backend's RST--> RESET
+//   a SYN      --MODE_FENCED---> dropped, so that the client repeats it when the muxes may agree again
 //
 // Neither state is steady, so the burst path and the filters need no check. The review (review.h) changes the states.
 // Threads: the worker.
@@ -42,6 +43,13 @@ static inline bool failover_is_muted(const struct agent *a, const struct flow_en
 	const struct flow_tuple t = flow_entry_tuple(&a->flows, e);
 	return failover_mode(a, &t) >= MODE_UNKNOWN;
 }
+
+// Returns the port of the instance that gets a new flow with this hash. That is t->dip_port if the address has no
+// instances. The tuple needs no remote.
+be16 failover_choose_instance(const struct agent *a, const struct flow_tuple *t, uint64_t hash);
+
+// Returns true if new flows to the tuple's endpoint and DIP may go to another port than t->dip_port.
+bool failover_has_other_instance(const struct agent *a, const struct flow_tuple *t);
 
 // Mutes or aborts the flow if its backend's mode calls for that.
 void failover_review(struct agent *a, struct flow_entry *e);

@@ -135,8 +135,8 @@ static bool is_allowed(const struct agent *a, const struct store *store, const s
 	const enum flow_state state = r->state & FLOW_STATE_MASK;
 	if (r->protocol == IP_PROTO_TCP && (state == FLOW_ESTABLISHED || state == FLOW_FIN_IN || state == FLOW_FIN_OUT))
 		return true;
-	const struct endpoint_dip *listed = endpoint_lookup_dip(e, dip);
-	return listed == nullptr || g->asked_port != 0 || listed->port == be16_to(r->dip_port);
+	return endpoint_lookup_dip(e, dip) == nullptr || g->asked_port != 0 ||
+	       endpoint_lookup_backend(e, dip, be16_to(r->dip_port)) != nullptr;
 }
 
 uint32_t flow_copy_admit(const struct agent *a, const struct store *store, struct addr_ref dip, struct move_message *m)

@@ -185,6 +185,22 @@ static HOT_PATH bool plan_flow(const struct agent *a, const struct packet *p, st
 	return true;
 }
 
+// Chooses the instance of the DIP for a new flow, by a hash that a restart and the muxes' buckets have no part in.
+// Returns false if the backend is fenced.
+COLD_PATH static bool choose_instance(const struct agent *a, const struct packet *p, const struct decision *d,
+                                      const struct packet_target *target, struct packet_target *ret_target)
+{
+	struct flow_tuple t = packet_tuple(p, FLOW_INBOUND);
+	t.dip = d->dip;
+	t.dip_port = target->dip_port;
+	const uint64_t seed = target->endpoint->keeps_clients ? 0 : p->ip.src_port;
+	const uint64_t hash = hash_mix64(hash_bytes(packet_src(p), p->ip.is_ip6 ? IP6_ADDR_BYTES : sizeof(be32), seed));
+	t.dip_port = failover_choose_instance(a, &t, hash);
+	*ret_target = target_at(a, p, d->dip, target->endpoint, t.dip_port);
+	const bool begins_flow = p->ip.protocol != IP_PROTO_TCP || tcp_is_syn(p->ip.tcp_flags);
+	return !begins_flow || failover_mode(a, &t) != MODE_FENCED;
+}
+
 // A RST makes no flow. Nor does a SYN whose client's ports are all in use here: the VM answers it by an acknowledgement (RFC 5961 section 4), which
 // a client that has lost the old connection answers by a RST. The SYN that it repeats then finds the port free.
 static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, struct decision *d,
@@ -201,6 +217,12 @@ static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, str
 	if (!network_allows_client(a, p, port) &&
 	    network_route_of_client(a->config, d->dip, packet_dst(p), packet_src(p)) == nullptr)
 		return decide_drop(d, DROP_OUTSIDE_NETWORK);
+	struct packet_target instance;
+	if (__builtin_expect(target->endpoint->has_priorities, 0)) {
+		if (!choose_instance(a, p, d, target, &instance))
+			return decide_drop(d, DROP_FAILOVER_CLOSED);
+		target = &instance;
+	}
 	packet_put_tuple(p, FLOW_INBOUND, &d->tuple);
 	d->tuple.dip = d->dip;
 	d->tuple.dip_port = target->dip_port;

@@ -38,9 +38,24 @@ struct dip_health dip_health_of_vip(const struct store *state, const struct ip_a
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip)
 {
-	struct dip_health h = dip_health_of_vip(state, vip, dip);
-	h.is_probed = endpoint->probe.type != PROBE_NONE;
-	h.unhealthy = store_lookup_unhealthy(state, dip, vip, endpoint);
+	const struct endpoint_dip *d = endpoint_lookup_dip(endpoint, dip);
+	if (d == nullptr) {
+		struct dip_health h = dip_health_of_vip(state, vip, dip);
+		h.is_probed = endpoint_is_probed(endpoint, nullptr);
+		return h;
+	}
+	struct dip_health h = dip_health_of_backend(state, vip, endpoint, d);
+	while (h.unhealthy != nullptr && (d = endpoint_next_instance(endpoint, d)) != nullptr)
+		h = dip_health_of_backend(state, vip, endpoint, d);
+	return h;
+}
+
+struct dip_health dip_health_of_backend(const struct store *state, const struct ip_addr *vip,
+                                        const struct endpoint *endpoint, const struct endpoint_dip *d)
+{
+	struct dip_health h = dip_health_of_vip(state, vip, &d->dip);
+	h.is_probed = endpoint_is_probed(endpoint, d);
+	h.unhealthy = store_lookup_backend_health(state, vip, endpoint, d);
 	h.is_unprobed = h.unhealthy != NULL && cause_probe_is_awaited(h.unhealthy->info.cause);
 	if (h.is_unprobed)
 		h.unhealthy = NULL;
@@ -61,9 +76,10 @@ uint32_t dip_health_start_percent(const struct store *state, const struct ip_add
 
 bool dip_health_is_probed(const struct store *state, const struct vip_config *vip, const struct ip_addr *dip)
 {
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		if (vip->endpoints[i].probe.type != PROBE_NONE && endpoint_lookup_dip(&vip->endpoints[i], dip) != NULL)
-			return store_lookup_member(state, &vip->vip, dip) != NULL;
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
+		for (const struct endpoint_dip *d = endpoint_lookup_dip(e, dip); d != nullptr; d = endpoint_next_instance(e, d))
+			if (endpoint_is_probed(e, d))
+				return store_lookup_member(state, &vip->vip, dip) != NULL;
 	return false;
 }
 

@@ -30,6 +30,9 @@ const struct store_mark *dip_health_mark(const struct store *state, enum object_
 
 // Of all of its endpoints; of this endpoint of a VIP.
 struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip, bool is_probed);
+struct dip_health dip_health_of_backend(const struct store *state, const struct ip_addr *vip,
+                                        const struct endpoint *endpoint, const struct endpoint_dip *d);
+// An address is unhealthy only if all its instances are.
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip);
 

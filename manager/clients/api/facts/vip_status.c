@@ -126,7 +126,7 @@ static json_t *make_unhealthy(const struct store *state, const struct vip_config
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		for (uint32_t k = 0; k < e->n_dips; k++) {
-			const struct store_mark *m = store_lookup_unhealthy(state, &e->dips[k].dip, &vip->vip, e);
+			const struct store_mark *m = store_lookup_backend_health(state, &vip->vip, e, &e->dips[k]);
 			if (m == NULL || cause_probe_is_awaited(m->info.cause))
 				continue;
 			json_t *item = json_pack("{s:o, s:s, s:s, s:i}", "dip", json_from_addr(&e->dips[k].dip), "name", e->name,
@@ -146,7 +146,7 @@ static json_t *make_unable(const struct store *state, const struct vip_config *v
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++) {
 			const struct ip_addr *dip = &vip->endpoints[i].dips[k].dip;
-			bool is_listed = false;
+			bool is_listed = k > 0 && ip_addr_equal(dip, &vip->endpoints[i].dips[k - 1].dip);
 			for (uint32_t before = 0; before < i; before++)
 				is_listed = is_listed || endpoint_lookup_dip(&vip->endpoints[before], dip) != NULL;
 			const struct store_mark *closed = store_lookup_closed_port(state, dip);
@@ -296,7 +296,7 @@ static const char *format_probe(const struct probe *p, char buf[PROBE_PATH_BYTES
 	return buf;
 }
 
-static json_t *make_probe(const struct probe *p)
+json_t *vip_status_make_probe(const struct probe *p)
 {
 	char text[PROBE_PATH_BYTES + 16];
 	return json_pack("{s:s, s:i, s:i, s:i, s:i}", "text", format_probe(p, text), "interval_ms", (int)p->interval_ms,
@@ -332,7 +332,7 @@ json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_conf
 	                 protocol_name(e->protocol), "port", e->port, "ports", endpoint_ports_format(e, ports), "n_dips",
 	                 (int)e->n_dips, "balance", e->balance == BALANCE_LOAD ? "load" : NULL, "min_backends",
 	                 e->min_backends != 0 ? json_integer(e->min_backends) : NULL, "probe",
-	                 e->probe.type != PROBE_NONE ? make_probe(&e->probe) : NULL, "verdict",
+	                 e->probe.type != PROBE_NONE ? vip_status_make_probe(&e->probe) : NULL, "verdict",
 	                 state->has_cluster ? make_verdict(state, vip, e) : NULL, "generations",
 	                 has_generations(h, e) ? sum_generations(vip, h) : NULL, "dips");
 }

@@ -22,3 +22,5 @@ uint32_t vip_status_count_down(const struct store *state, const struct vip_confi
 
 // Sets "backups_serving" and "backups_idle", each unless it is 0.
 void vip_status_put_backups(json_t *object, uint32_t n_serving, uint32_t n_idle);
+
+json_t *vip_status_make_probe(const struct probe *p);

@@ -194,8 +194,37 @@ static json_t *make_fields(const struct vip_config *old, const struct vip_config
 
 // ---- DIPs of an endpoint ----
 
-static void add_dip(json_t *list, const struct endpoint_dip *old, const struct endpoint_dip *new)
+// One side of a plan. `backend` is NULL if that side lacks it.
+struct planned_backend {
+	const struct endpoint *endpoint;
+	const struct endpoint_dip *backend;
+};
+
+static json_t *make_own_probe(struct planned_backend b)
 {
+	if (b.backend == nullptr || b.backend->own_probe == 0)
+		return nullptr;
+	return vip_json_make_probe(endpoint_probe_of(b.endpoint, b.backend));
+}
+
+static json_t *make_later_priority(const struct endpoint_dip *d)
+{
+	return d != nullptr && d->priority != 0 ? json_integer(d->priority) : nullptr;
+}
+
+// Takes over both values, which may be NULL.
+static void add_if_changed(json_t *fields, const char *name, json_t *from, json_t *to)
+{
+	if (from != to && !json_equal(from, to))
+		json_array_append_new(fields, plan_field(name, json_incref(from), json_incref(to)));
+	json_decref(from);
+	json_decref(to);
+}
+
+static void add_dip(json_t *list, struct planned_backend before, struct planned_backend after)
+{
+	const struct endpoint_dip *old = before.backend;
+	const struct endpoint_dip *new = after.backend;
 	json_t *fields = json_array();
 	const struct endpoint_dip *d = new != NULL ? new : old;
 	const char *action = old == NULL ? "add" : new == NULL ? "remove" : "change";
@@ -210,6 +239,8 @@ static void add_dip(json_t *list, const struct endpoint_dip *old, const struct e
 	if (was_backup != is_backup)
 		json_array_append_new(fields, plan_field("backup", old != NULL ? json_boolean(old->is_backup) : NULL,
 		                                         new != NULL ? json_boolean(new->is_backup) : NULL));
+	add_if_changed(fields, "priority", make_later_priority(old), make_later_priority(new));
+	add_if_changed(fields, "probe", make_own_probe(before), make_own_probe(after));
 	if (json_array_size(fields) == 0) {
 		json_decref(fields);
 		return;
@@ -228,7 +259,10 @@ static json_t *make_dips(const struct endpoint *old, const struct endpoint *new)
 	uint32_t n_new = new != NULL ? new->n_dips : 0;
 	while (i < n_old || k < n_new) {
 		int order = i == n_old ? 1 : k == n_new ? -1 : ip_addr_compare(&old->dips[i].dip, &new->dips[k].dip);
-		add_dip(list, order <= 0 ? &old->dips[i] : NULL, order >= 0 ? &new->dips[k] : NULL);
+		if (order == 0 && endpoint_lookup_counterpart(old, new, &new->dips[k]) != &old->dips[i])
+			order = (int)old->dips[i].port - (int)new->dips[k].port;
+		add_dip(list, (struct planned_backend){ old, order <= 0 ? &old->dips[i] : nullptr },
+		        (struct planned_backend){ new, order >= 0 ? &new->dips[k] : nullptr });
 		i += order <= 0;
 		k += order >= 0;
 	}

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/prose.h"
+#include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "manager/clients/api/facts/dip_health.h"
 #include "manager/clients/api/plan/network_warnings.h"
@@ -95,11 +96,11 @@ static void warn(json_t *list, const char *format, ...)
 // Does the change alter what decides the DIP's health? Its present mark then says nothing about the new configuration.
 static bool is_checked_anew(const struct endpoint *old, const struct endpoint *e, const struct endpoint_dip *dip)
 {
-	const struct endpoint_dip *was = old != NULL ? endpoint_lookup_dip(old, &dip->dip) : NULL;
+	const struct endpoint_dip *was = endpoint_lookup_counterpart(old, e, dip);
 	if (was == NULL)
 		return false;
-	struct probe before = old->probe;
-	struct probe after = e->probe;
+	struct probe before = *endpoint_probe_of(old, was);
+	struct probe after = *endpoint_probe_of(e, dip);
 	before.port = before.port != 0 ? before.port : was->port;
 	after.port = after.port != 0 ? after.port : dip->port;
 	after.interval_ms = before.interval_ms; // these only decide how soon a result counts
@@ -113,12 +114,18 @@ static bool may_recover(const struct plan_sides *s, const struct endpoint *old, 
 {
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
-		const struct dip_health h = dip_health_of_endpoint(s->after, s->vip, e, dip);
+		const struct dip_health h = dip_health_of_backend(s->after, s->vip, e, &e->dips[i]);
 		const bool is_present = !h.is_detached && h.gone == NULL && h.closed == NULL;
 		if (is_present && store_lookup_drain(s->after, dip, s->vip) == NULL && is_checked_anew(old, e, &e->dips[i]))
 			return true;
 	}
 	return false;
+}
+
+static bool is_pair_of_servers(const struct store *state, const struct endpoint *e)
+{
+	return e->n_dips == 2 && dip_info_is_machine(store_lookup_dip(state, &e->dips[0].dip)) &&
+	       dip_info_is_machine(store_lookup_dip(state, &e->dips[1].dip));
 }
 
 static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old, const struct endpoint *e, json_t *list)
@@ -140,11 +147,17 @@ static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old,
 		     "endpoint %s: none of its %u backends is eligible for new connections (%u unhealthy, %u on hosts that are "
 		     "gone, %u drained, %u detached, %u with their port closed)",
 		     e->name, v.n_dips, v.n_unhealthy, v.n_gone, v.n_drained, v.n_detached, v.n_closed);
-	if (v.n_serving_backups > 0)
+	if (v.n_serving_backups > 0 && !s->new->has_manual_failback)
 		warn(list,
 		     "endpoint %s: its backups get new connections, because %u other backends are eligible and it needs %u",
 		     e->name, v.n_fit - v.n_serving_backups, e->min_backends != 0 ? e->min_backends : 1u);
-	if (endpoint_count_backups(e) > 0 && e->probe.type == PROBE_NONE && !endpoint_is_watched(e))
+	if (s->new->has_manual_failback && (s->old == nullptr || !s->old->has_manual_failback) &&
+	    is_pair_of_servers(s->after, e))
+		warn(list,
+		     "endpoint %s: only a leader remembers a failover, so a site of two servers fails back when its leader's "
+		     "server returns; use `serve: holder` there",
+		     e->name);
+	if (endpoint_count_backups(e) > 0 && e->probe.type == PROBE_NONE && e->n_own_probes == 0 && !endpoint_is_watched(e))
 		warn(list, "endpoint %s: has no probe, so its backups may not step in when the other backends' service fails",
 		     e->name);
 }

@@ -19,7 +19,7 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 	buf[0] = '\0';
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
-		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, dip);
+		const struct dip_health h = dip_health_of_backend(state, &vip->vip, e, &e->dips[i]);
 		if (h.is_standby ? !names_standbys : !dip_health_is_faulty(&h))
 			continue;
 		if (n == 0 && h.is_standby)
@@ -52,7 +52,7 @@ static const char *find_gone_host(const struct store *state, const struct vip_co
 {
 	const char *host = nullptr;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
-		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
+		const struct dip_health h = dip_health_of_backend(state, &vip->vip, e, &e->dips[i]);
 		if (h.gone == nullptr && dip_health_is_faulty(&h))
 			return nullptr;
 		if (h.gone != nullptr && host == nullptr)

@@ -64,10 +64,9 @@ static enum urgency urgency_of(const struct report *r, const struct row *row)
 {
 	const struct traffic_key *key = &row->key;
 	const struct traffic_findings *failing = &r->call->failing;
-	const struct dip_health h =
-		key->kind == TRAFFIC_OF_SNAT
-			? dip_health_of_vip(r->state, &key->vip, &key->dip)
-			: dip_health_of_endpoint(r->state, &key->vip, &r->vip->endpoints[row->list_idx], &key->dip);
+	const struct endpoint *e = key->kind == TRAFFIC_OF_SNAT ? nullptr : &r->vip->endpoints[row->list_idx];
+	const struct dip_health h = e == nullptr ? dip_health_of_vip(r->state, &key->vip, &key->dip)
+	                                         : dip_health_of_backend(r->state, &key->vip, e, &e->dips[row->dip_idx]);
 	if (dip_health_is_faulty(&h) ||
 	    sorted_lookup(key, failing->items, failing->n, sizeof *failing->items, traffic_key_compare) != nullptr)
 		return URGENCY_TROUBLE;
@@ -140,7 +139,7 @@ static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
 	const struct ip_addr *vip = &r->vip->vip;
 	const struct endpoint *e = &r->vip->endpoints[row->list_idx];
 	const struct endpoint_dip *d = &e->dips[row->dip_idx];
-	const struct dip_health health = dip_health_of_endpoint(r->state, vip, e, &d->dip);
+	const struct dip_health health = dip_health_of_backend(r->state, vip, e, d);
 	const struct store_mark *drain = store_lookup_drain(r->state, &d->dip, vip);
 	json_t *item = make_member(r->state, &d->dip);
 	json_object_update_new(
@@ -151,6 +150,15 @@ static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
 	              dip_health_word(&health), "health_text", dip_health_format(&health, false, text)));
 	if (d->is_backup)
 		json_object_set_new(item, "backup", json_true());
+	if (endpoint_count_backups(e) > 0 && r->state->has_cluster) {
+		const struct vip_history *history = store_lookup_history(r->state, vip);
+		const bool serves = endpoint_history_serves(vip_history_lookup(history, e->protocol, e->port), d);
+		json_object_set_new(item, "serving", json_boolean(serves));
+	}
+	if (d->is_backup)
+		json_object_set_new(item, "priority", json_integer(endpoint_dip_priority(d)));
+	if (d->own_probe != 0)
+		json_object_set_new(item, "probe", vip_status_make_probe(endpoint_probe_of(e, d)));
 	if (health.is_standby)
 		json_object_set_new(item, "standby", json_true());
 	if (drain != nullptr)
@@ -263,6 +271,10 @@ static int put_traffic(const struct report *r, json_t *status)
 	for (uint32_t i = 0; i < r->n_rows; i++)
 		choice.keys[i] = r->rows[i].key;
 	qsort(choice.keys, choice.n_keys, sizeof *choice.keys, traffic_key_compare);
+	choice.n_keys = 0;
+	for (uint32_t i = 0; i < r->n_rows; i++) // the instances of an address share a key
+		if (i == 0 || traffic_key_compare(&keys[i], &keys[choice.n_keys - 1]) != 0)
+			keys[choice.n_keys++] = keys[i];
 	if (r->text[0] == '\0')
 		choice.n_others = r->max_rows == LIMIT_DIPS_PER_VIP ? UINT32_MAX : r->max_rows - r->n_rows;
 	return vip_traffic_put(r->call, r->vip, choice, status);

@@ -154,7 +154,7 @@ static const struct shape shapes[] = {
 	  "[VipEndpointDip]}",
 	  "The state of an endpoint." },
 	{ "VipProbe", "{text: string, interval_ms: integer, timeout_ms: integer, up: integer, down: integer}",
-	  "An endpoint's probe." },
+	  "The probe of an endpoint or a backend." },
 	{ "VipVerdict",
 	  "{standby?: integer (those of the unhealthy that are declared standbys), ...VipBackups, "
 	  "fit: integer, drained: integer, unhealthy: integer, host_gone: integer, detached: integer, port_closed: "
@@ -172,6 +172,9 @@ static const struct shape shapes[] = {
 	  "drain?: {of: 'all'|'vip' (only an undrain without `vip` ends a drain of all its VIPs), "
 	  "by_operator: boolean (no tenant may end it)}, "
 	  "standby?: boolean (it answers its probe as a standby, which is no fault), backup?: boolean, "
+	  "priority?: integer (of a backup), serving?: boolean (it gets new connections; only in an endpoint with "
+	  "backups), "
+	  "probe?: VipProbe (its own), "
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'detached'|'unknown'|null (null without a probe), "
 	  "health_text: string}",
 	  "A backend of an endpoint." },

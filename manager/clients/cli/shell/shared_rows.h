@@ -85,8 +85,10 @@
 	OPTION("--sync-group", "NAME|none", VALUE_TEXT, \
 	       "with --serve holder: a tenant's VIPs of one group have the same active server", .presence = (presence_)), \
 	OPTION("--on-failover", "keep|close", VALUE_TEXT, \
-	       "keep (the default) or close the connections of a backend that becomes unhealthy or a standby", \
+	       "keep (the default) or close the connections of a backend that fails, or no longer has the serving role", \
 	       .presence = (presence_)), \
+	OPTION("--failback", "auto|manual", VALUE_TEXT, \
+	       "when a better priority returns, it serves again (the default), or waits", .presence = (presence_)), \
 	OPTION("--self-source", "link-local|vip", VALUE_TEXT, \
 	       "the client address that a server sees if it reaches itself through the VIP (default: link-local)", \
 	       .presence = (presence_)), \

@@ -163,38 +163,64 @@ static enum status resolve_vip(struct resolution *r)
 	return status;
 }
 
-// Returns a port at which one of the VIPs uses the DIP, if none of them uses it at `port`. Returns 0 otherwise.
-static uint16_t find_other_port(const struct store *state, const struct ip_addr *only_vip, const struct ip_addr *dip,
-                                uint16_t port)
+// How the VIPs' endpoints list an address.
+struct port_uses {
+	bool has_port; // the given one
+	bool is_instance; // an endpoint has the address at that port and at another
+	uint16_t other; // 0: none
+};
+
+static struct port_uses find_port_uses(const struct store *state, const struct ip_addr *only_vip,
+                                       const struct ip_addr *dip, uint16_t port)
 {
-	uint16_t other = 0;
+	struct port_uses uses = {};
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		if (!ip_addr_is_unspecified(only_vip) && !ip_addr_equal(only_vip, &vip->vip))
 			continue;
-		for (uint32_t k = 0; k < vip->n_endpoints; k++) {
-			const struct endpoint_dip *backend = endpoint_lookup_dip(&vip->endpoints[k], dip);
-			if (backend != nullptr && (backend->port == port || backend->port == 0))
-				return 0;
-			if (backend != nullptr)
-				other = backend->port;
+		for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+			const struct endpoint_dip *first = endpoint_lookup_dip(e, dip);
+			const struct endpoint_dip *exact = endpoint_lookup_backend(e, dip, port);
+			uses.has_port |= exact != nullptr || (first != nullptr && first->port == 0);
+			uses.is_instance |= exact != nullptr && endpoint_dip_is_instance(e, exact);
+			if (first != nullptr && exact == nullptr)
+				uses.other = first->port;
 		}
 	}
-	return other;
+	return uses;
 }
 
-// Refuses to remove DIP:PORT if the backend has another port, since the user then means something else.
-static enum status check_backend_port(struct resolution *r, const struct ip_addr *dip, uint16_t port)
+// Refuses a change of a whole address that names one of its instances, since the user means only that one.
+static enum status check_whole_address(struct resolution *r, const struct ip_addr *dip, uint16_t port)
 {
-	const struct command *c = r->cli->command;
-	if (c->effect == READS || command_option(c, "--endpoint") == nullptr)
+	if (r->cli->command->effect == READS)
 		return STATUS_DONE;
 	const enum status status = cli_query(r->cli, query_addr(OBJECT_VIP, QUERY_DIP, dip, 0));
-	const uint16_t other = status == STATUS_DONE ? find_other_port(&r->cli->state, &r->context.peer, dip, port) : 0;
-	if (other == 0)
+	if (status != STATUS_DONE || !find_port_uses(&r->cli->state, &r->context.peer, dip, port).is_instance)
 		return status;
+	cli_complain("%s: this command applies to all ports of the address, and %s is only one of its backends; omit the "
+	             "port, or take that backend out with `vip remove-backend`, which keeps its connections",
+	             r->label, member_name_of_addr(dip, port));
+	return STATUS_REFUSED;
+}
+
+// Refuses to remove DIP:PORT if the address has only other ports, since the user then means something else.
+static enum status resolve_backend(struct resolution *r)
+{
+	struct typed_host host;
+	enum status status = resolve_host(r, NAME_BACKEND);
+	if (status != STATUS_DONE || command_option(r->cli->command, "--weight") != nullptr)
+		return status;
+	if (typed_host_parse(*r->text, &host, nullptr) != 0 || !host.has_addr || typed_host_port(&host) == 0)
+		return STATUS_DONE;
+	status = cli_query(r->cli, query_addr(OBJECT_VIP, QUERY_DIP, &host.addr, 0));
+	if (status != STATUS_DONE)
+		return status;
+	const struct port_uses uses = find_port_uses(&r->cli->state, &r->context.peer, &host.addr, typed_host_port(&host));
+	if (uses.has_port || uses.other == 0)
+		return STATUS_DONE;
 	cli_complain("%s: there is no backend %s; that address is one with port %u", r->label,
-	             member_name_of_addr(dip, port), other);
+	             member_name_of_addr(&host.addr, typed_host_port(&host)), uses.other);
 	return STATUS_REFUSED;
 }
 
@@ -208,7 +234,7 @@ static enum status resolve_whole_dip(struct resolution *r)
 		return status;
 	if (!host.has_addr || typed_host_port(&host) == 0)
 		return STATUS_DONE;
-	status = check_backend_port(r, &host.addr, typed_host_port(&host));
+	status = check_whole_address(r, &host.addr, typed_host_port(&host));
 	if (status != STATUS_DONE)
 		return status;
 	*r->text = keep_text(r, json_from_addr(&host.addr));
@@ -377,7 +403,7 @@ static enum status resolve_vms(struct resolution *r)
 	if (r->row->type == VALUE_DIP)
 		return resolve_whole_dip(r);
 	if (r->row->type == VALUE_BACKEND)
-		return resolve_host(r, NAME_BACKEND);
+		return resolve_backend(r);
 	if (r->row->type == VALUE_CLIENT)
 		return resolve_host(r, NAME_CLIENT);
 	if (r->row->type == VALUE_NEW_VM)

@@ -140,7 +140,7 @@ static void warn_of_servers(const struct store *state, const struct vip_config *
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
 		const struct endpoint_verdict v = vip_health_of_endpoint(state, vip, e);
 		for (uint32_t i = 0; i < e->n_dips; i++) {
-			const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
+			const struct dip_health h = dip_health_of_backend(state, &vip->vip, e, &e->dips[i]);
 			if (h.is_standby && !endpoint_is_down(&v))
 				continue;
 			if (h.unhealthy != nullptr || h.gone != nullptr || h.closed != nullptr)

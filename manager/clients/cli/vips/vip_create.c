@@ -197,6 +197,9 @@ const struct command vip_create_commands[] = {
 	          OPTION("--backup", "SERVER[:PORT],...", VALUE_PLACE,
 	                 "backends that get new connections only while too few of --to are eligible", .is_list = true,
 	                 .other_name = "--as-backup", .completion = OFFER_DIP),
+	          OPTION("--backup-probe", "TYPE[:PORT][/PATH]", VALUE_TEXT, "the backups' own health check, or none",
+	                 .words = "tcp|http|https|tls|udp|dns|ntp|grpc|grpcs|none"),
+	          FLAG("--ordered", "only the first eligible server of --to serves: each gets the next priority"),
 	          OPTIONS_BALANCE(OPTIONAL), OPTIONS_FAILOVER(OPTIONAL), OPTION_TAKE_OVER) },
 	{ 0 },
 };

@@ -81,6 +81,8 @@ static void print_servers(const json_t *status)
 		printf("prefer   %s\n", json_get_text(document, "prefer"));
 	if (is_word(document, "on_failover", "close"))
 		puts("failover connections to a backend that becomes unhealthy or a standby are closed");
+	if (is_word(document, "failback", "manual"))
+		puts("failback manual: the priority that serves goes on serving when a better one returns");
 	if (is_word(document, "self_source", "vip"))
 		puts("self     a server that calls itself sees the VIP as the client");
 	if (is_word(document, "assign_address", "active"))
@@ -174,6 +176,9 @@ static void add_dip(struct table *t, const json_t *traffic, json_t *endpoint, js
 		json_object_set(row, "port", json_object_get(endpoint, "ports"));
 	if (json_get_flag(dip, "backup"))
 		json_object_set_new(row, "role", json_string("backup"));
+	if (get_unsigned(dip, "priority") > 2)
+		json_object_set_new(row, "role", json_sprintf("priority-%u", get_unsigned(dip, "priority")));
+	json_object_set(row, "own_probe", json_object_get(json_object_get(dip, "probe"), "text"));
 	if (get_unsigned(dip, "start_percent") < 100)
 		json_object_set_new(row, "weight",
 		                    json_sprintf("%u*%u%%", get_unsigned(dip, "weight"), get_unsigned(dip, "start_percent")));
@@ -191,9 +196,9 @@ static bool lists_a_server(const json_t *endpoints)
 	return false;
 }
 
-#define DIP_TITLES(vm)                                                                                            \
-	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @BACKEND=dip <BACKEND-PORT=port <WEIGHT ?ROLE HOST " vm \
-	" DRAINED=drained_since ~HEALTH=health_text"
+#define DIP_TITLES(vm)                                                                                    \
+	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @BACKEND=dip <BACKEND-PORT=port <WEIGHT ?ROLE " \
+	"?PROBE=own_probe HOST " vm " DRAINED=drained_since ~HEALTH=health_text"
 
 static void print_dips(const json_t *endpoints, const json_t *traffic)
 {
@@ -261,7 +266,7 @@ static void print_down(const json_t *endpoints, const json_t *status)
 		puts("\nthe VIP is withdrawn: no mux announces it until a backend is back");
 }
 
-static void print_backups(const json_t *endpoints)
+static void print_backups(const json_t *endpoints, const json_t *document)
 {
 	for (size_t i = 0, n = 0; i < json_array_size(endpoints); i++) {
 		const json_t *e = json_array_get(endpoints, i);
@@ -269,7 +274,9 @@ static void print_backups(const json_t *endpoints)
 		if (get_unsigned(v, "backups_serving") == 0)
 			continue;
 		printf("%sendpoint %s: backups serve, because ", n++ == 0 ? "\n" : "", json_get_text(e, "name"));
-		if (get_unsigned(e, "min_backends") > 1)
+		if (is_word(document, "failback", "manual"))
+			puts("failback is manual; `anantactl vip set --failback auto` fails back");
+		else if (get_unsigned(e, "min_backends") > 1)
 			printf("fewer than %u other backends are eligible\n", get_unsigned(e, "min_backends"));
 		else
 			puts("no other backend is eligible");
@@ -355,7 +362,7 @@ void vip_view_print(const json_t *status)
 		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN",
 		                collect_endpoint_rows(endpoints, "probe"));
 		print_down(endpoints, status);
-		print_backups(endpoints);
+		print_backups(endpoints, json_object_get(status, "document"));
 		print_generations(endpoints);
 	}
 	if (json_given(status, "snat") != nullptr)

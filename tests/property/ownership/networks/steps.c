@@ -439,7 +439,8 @@ static void add_endpoint(struct trial *t, struct vip_config *config, uint8_t pro
 	e->n_dips = 0;
 	for (int i = 0; i < N_ADDRESSES; i++)
 		if (has_bit(backends, i))
-			e->dips[e->n_dips++] = (struct endpoint_dip){ dip_of(t, network, i), SERVICE_PORT, 1, false };
+			e->dips[e->n_dips++] =
+				(struct endpoint_dip){ .dip = dip_of(t, network, i), .port = SERVICE_PORT, .weight = 1 };
 }
 
 static void add_snat(struct trial *t, struct vip_config *config, int network, unsigned sources)

@@ -24,6 +24,7 @@
 	ARG("prefer", ARG_MUX_NAME, IN_BODY, "The server that holds the address whenever it can serve, or `none`."), \
 		ARG("sync_group", ARG_TEXT, IN_BODY, "As in the VIP's document, or `none`."),                            \
 		ARG("on_failover", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'keep'|'close'"),           \
+		ARG("failback", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'auto'|'manual'"),             \
 		ARG("assign_address", ARG_WORD, IN_BODY,                                                                 \
 	        "As in the VIP's document. A new VIP with `as_is` on servers gets `active`.",                        \
 	        .shape = "'never'|'active'"),                                                                        \
@@ -51,7 +52,12 @@ static const struct operation operations[] = {
 	          .shape = "[string]"),
 		  ARG("to", ARG_JSON, IN_BODY, "The backends' names or addresses, each with an optional `:PORT`.",
 	          .shape = "[string]"),
-		  ARG("backup", ARG_JSON, IN_BODY, "Backups, written like `to`.", .shape = "[string]"), ARGS_BALANCE,
+		  ARG("backup", ARG_JSON, IN_BODY, "Backups, written like `to`.", .shape = "[string]"),
+		  ARG("backup_probe", ARG_TEXT, IN_BODY, "The backups' own health check, written like `probe`.",
+	          .most = LIST_ITEM_BYTES),
+		  ARG("ordered", ARG_FLAG, IN_BODY,
+	          "Give each backend of `to` the next priority, and the backups the last one."),
+		  ARGS_BALANCE,
 		  ARG("snat", ARG_JSON, IN_BODY,
 	          "The names or addresses of the VMs whose outbound connections leave with the VIP.", .shape = "[string]"),
 		  ARG("probe", ARG_TEXT, IN_BODY, PROBE_TEXT " A list needs a PORT:TARGET in `port`.", .most = PROBE_TEXT_MAX),
@@ -84,21 +90,29 @@ static const struct operation operations[] = {
 	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", nullptr, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",
 	  .run = vip_writes_delete },
 	{ "vip.add_backend", "PUT", "/v1/vips/{vip}/backends/{dip}", "Add a backend to a VIP",
-	  "If the VIP has the backend already, this sets the given fields. Many callers may add and remove backends at "
-	  "once, and may repeat their requests.",
+	  "If the VIP has the backend already, this sets the given fields. Another port adds a further backend at that "
+	  "address. Many callers may add and remove backends at once, and may repeat their requests.",
 	  ARGUMENTS(ARG_VIP, ARG_BACKEND, ARG("endpoint", ARG_TEXT, IN_BODY, ENDPOINT_TEXT),
 	            ARG("port", ARG_NUMBER, IN_BODY,
 	                "The backend's port in one endpoint. The default is the port that the other backends share.",
 	                .least = 1, .most = UINT16_MAX),
 	            ARG("weight", ARG_NUMBER, IN_BODY, "Its share of new connections. A new backend has 1.", .least = 1,
 	                .most = LIMIT_WEIGHT),
-	            ARG("backup", ARG_FLAG, IN_BODY, "Whether it is a backup. A new backend is none."), ARGS_CHANGE),
+	            ARG("backup", ARG_FLAG, IN_BODY, "Whether it is a backup. A new backend is none."),
+	            ARG("priority", ARG_NUMBER, IN_BODY, "Its priority, in place of `backup`. A new backend has 1.",
+	                .least = 1, .most = LIMIT_PRIORITY),
+	            ARG("probe", ARG_TEXT, IN_BODY, "Its own health check, as TYPE[:PORT][/PATH] or `none`.",
+	                .most = LIST_ITEM_BYTES),
+	            ARGS_CHANGE),
 	  "VipChange", .has_etag = true, .run = vip_editing_add_backend },
 	{ "vip.remove_backend", "DELETE", "/v1/vips/{vip}/backends/{dip}", "Remove a backend from a VIP",
 	  "Its connections go on for the VIP's `drain_s`, and it stays in `snat.dips`. If the VIP lacks the backend, the "
 	  "result is `unchanged`.",
-	  ARGUMENTS(ARG_VIP, ARG_BACKEND, ARG("endpoint", ARG_TEXT, IN_QUERY, ENDPOINT_TEXT), ARGS_CHANGE), "VipChange",
-	  .has_etag = true, .run = vip_editing_remove_backend },
+	  ARGUMENTS(ARG_VIP, ARG_BACKEND, ARG("endpoint", ARG_TEXT, IN_QUERY, ENDPOINT_TEXT),
+	            ARG("port", ARG_NUMBER, IN_QUERY, "The backend's port. The default is all ports of the address.",
+	                .least = 1, .most = UINT16_MAX),
+	            ARGS_CHANGE),
+	  "VipChange", .has_etag = true, .run = vip_editing_remove_backend },
 	{ "vip.give", "PUT", "/v1/vips/{vip}/vm", "Assign a whole VIP to one VM",
 	  "A VIP that had no VM loses its endpoints and its SNAT. The path may name an IPv6 prefix.",
 	  ARGUMENTS(ARG_VIP, ARG("dip", ARG_ADDRESS, IN_BODY, "The VM's address.", .is_required = true),

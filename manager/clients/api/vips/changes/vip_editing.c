@@ -5,8 +5,10 @@
 #include "manager/clients/api/vips/changes/vip_editing.h"
 
 #include "common/base/scope.h"
+#include "common/io/json/fields_json.h"
 #include "common/model/typed_addr.h"
 #include "common/model/value_text.h"
+#include "manager/clients/api/vips/changes/probe_text.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/names/vm_lookup.h"
@@ -118,7 +120,8 @@ static int submit_edit(struct api_call *call, struct vip_edit edit, struct vip_c
 	if (!c->change.is_delete)
 		TRY(vip_change_review(call, c));
 	c->is_new &= edit.kind == VIP_EDIT_GIVE; // the rollback of a deleted VIP answers 200
-	if (edit.n_open > 0 && s->schema.refusal.code != 0) // an older leader would ignore the ports
+	// An older leader would ignore the open ports or the priority, or replace another instance.
+	if ((edit.n_open > 0 || edit.kind == VIP_EDIT_ADD_BACKEND) && s->schema.refusal.code != 0)
 		return error_copy(&call->err, &s->schema.refusal);
 	if (edit.kind == VIP_EDIT_GIVE)
 		warn_of_closed_vm(call, c);
@@ -209,14 +212,32 @@ int vip_editing_roll_back(struct api_call *call, json_t *args, json_t **ret_resu
 	return run_edit(call, args, edit, "rolled back", ret_result);
 }
 
+static int read_own_probe(const char *text, struct probe *ret_probe, struct error *err)
+{
+	struct json_reader r;
+	json_auto_t *backends = json_pack("[{}]");
+	TRY(probe_text_parse(text, false, nullptr, backends, err));
+	json_reader_init(&r, json_object_get(json_array_get(backends, 0), "probe"), "probe.", err);
+	fields_json_read(&r, &probe_record, ret_probe);
+	return json_reader_finish(&r);
+}
+
 static int attempt_backend(struct api_call *call, json_t *args, enum vip_edit_kind kind, json_t **ret_result)
 {
 	struct vip_edit edit = { .kind = kind,
 		                     .dip = json_get_addr(args, "dip"),
 		                     .port = (uint16_t)json_get_number(args, "port"),
 		                     .weight = (uint16_t)json_get_number(args, "weight") };
+	edit.priority = (uint8_t)json_get_number(args, "priority");
+	if (json_given(args, "backup") != nullptr && edit.priority != 0) {
+		error_set(&call->err, ERR_INVALID, "priority: cannot be combined with \"backup\", which means priority 2");
+		return api_bad_request(call);
+	}
 	if (json_given(args, "backup") != nullptr)
-		edit.role = json_get_flag(args, "backup") ? VIP_EDIT_BACKUP : VIP_EDIT_PRIMARY;
+		edit.priority = json_get_flag(args, "backup") ? 2 : 1;
+	edit.sets_probe = json_given(args, "probe") != nullptr;
+	if (edit.sets_probe && read_own_probe(json_get_text(args, "probe"), &edit.probe, &call->err) != 0)
+		return api_bad_request(call);
 	// A null is refused too, because a script with an unset variable does not mean all endpoints.
 	if (json_object_get(args, "endpoint") != nullptr &&
 	    edit_read_name(args, "endpoint", edit.endpoint, &call->err) != 0)

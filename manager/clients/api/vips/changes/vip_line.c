@@ -100,7 +100,12 @@ static int add_backend(struct parser *p, const char *item, bool is_backup)
 		return error_set(p->err, ERR_INVALID,
 		                 "with a range, a server gets the port that the client asked for; omit :%u", host.port);
 	const uint16_t port = has_target || p->has_range ? 0 : typed_host_port(&host);
-	return add_server(p, &host, (struct line_server){ .port = port, .is_backup = is_backup });
+	const size_t place = is_backup ? json_array_size(json_object_get(p->args, "to")) : p->line->n_servers;
+	const size_t priority = json_get_flag(p->args, "ordered") ? place + 1 : 0;
+	if (priority > LIMIT_PRIORITY)
+		return error_set(p->err, ERR_LIMIT, "an ordered list has at most %u priorities", LIMIT_PRIORITY);
+	return add_server(p, &host,
+	                  (struct line_server){ .port = port, .is_backup = is_backup, .priority = (uint8_t)priority });
 }
 
 static int take_backend(struct parser *p, const char *item)
@@ -164,7 +169,9 @@ static int check_lists(const json_t *args, struct error *err)
 		return error_set(err, ERR_INVALID, "to: is missing");
 	if (has_backends && !has_ports)
 		return error_set(err, ERR_INVALID, "port: is missing");
-	const char *const of_endpoints[] = { "probe", "as_is", "backup", vip_options_find(args, true) };
+	if (json_given(args, "backup_probe") != nullptr && count_items(args, "backup") == 0)
+		return error_set(err, ERR_INVALID, "backup_probe: applies only to backups, and none are given");
+	const char *const of_endpoints[] = { "probe", "as_is", "backup", "ordered", vip_options_find(args, true) };
 	for (size_t i = 0; !has_ports && i < countof(of_endpoints) && of_endpoints[i] != nullptr; i++) {
 		const json_t *value = json_given(args, of_endpoints[i]);
 		if (value != nullptr && !json_is_false(value) && (!json_is_array(value) || json_array_size(value) > 0))
@@ -200,6 +207,15 @@ static int take_probes(struct vip_line *line, const char *text, struct error *er
 			json_object_set_new(servers, vm_name_parse(s->name, &vm) ? vm.name : IP_ADDR_TEXT(&s->addr), json_true());
 	}
 	return probe_text_parse(text, line->has_targets, servers, endpoints_of(line), err);
+}
+
+static int take_backup_probe(struct vip_line *line, const char *text, struct error *err)
+{
+	json_auto_t *backends = json_pack("[{}]");
+	if (probe_text_parse(text, false, nullptr, backends, err) != 0)
+		return error_rename_field(err, "backup_probe");
+	line->backup_probe = json_incref(json_object_get(json_array_get(backends, 0), "probe"));
+	return 0;
 }
 
 // A slash is a part of the name, so only NAME@TENANT names a tenant.
@@ -249,6 +265,8 @@ int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
 	TRY(vip_options_apply(args, line->document, err));
 	if (json_given(args, "probe") != nullptr)
 		TRY(take_probes(line, json_get_text(args, "probe"), err));
+	if (json_given(args, "backup_probe") != nullptr)
+		TRY(take_backup_probe(line, json_get_text(args, "backup_probe"), err));
 	if (json_given(args, "network") == nullptr)
 		return 0;
 	const char *tenant = json_string_value(json_object_get(line->document, "tenant"));
@@ -258,6 +276,7 @@ int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
 void vip_line_fini(struct vip_line *line)
 {
 	json_decref(line->document);
+	json_decref(line->backup_probe);
 	memory_free(line->servers);
 }
 
@@ -265,10 +284,10 @@ void vip_line_fini(struct vip_line *line)
 static int check_repetition(const struct vip_line *line, const struct line_server *s, struct error *err)
 {
 	for (const struct line_server *other = line->servers; other < s; other++) {
-		if (other->is_backup != s->is_backup && ip_addr_equal(&other->addr, &s->addr))
+		if (other->is_backup != s->is_backup && other->port == s->port && ip_addr_equal(&other->addr, &s->addr))
 			return error_set(err, ERR_INVALID, "backup: %s is also an ordinary backend, and cannot be both",
 			                 IP_ADDR_TEXT(&s->addr));
-		if (other->port != s->port && ip_addr_equal(&other->addr, &s->addr))
+		if (json_array_size(endpoints_of(line)) > 1 && other->port != s->port && ip_addr_equal(&other->addr, &s->addr))
 			return error_advise(
 				err, ERR_INVALID, ERROR_OPTION_PORT,
 				"%s: %s is listed twice; to map several ports, list it once and write --port 80:8080,443:8443",
@@ -290,8 +309,10 @@ static void add_to_endpoints(struct vip_line *line, const struct line_server *s)
 		json_t *endpoint = json_array_get(endpoints_of(line), i);
 		const uint16_t target = s->port != 0 ? s->port : line->targets[i];
 		json_t *port = target != 0 ? json_integer(target) : json_incref(json_object_get(endpoint, "port"));
-		append_dip(endpoint, json_pack("{s:o, s:o*, s:o*}", "dip", json_from_addr(&s->addr), "port", port, "backup",
-		                               s->is_backup ? json_true() : nullptr));
+		append_dip(endpoint, json_pack("{s:o, s:o*, s:o*, s:o*, s:O*}", "dip", json_from_addr(&s->addr), "port", port,
+		                               "backup", s->is_backup && s->priority == 0 ? json_true() : nullptr, "priority",
+		                               s->priority != 0 ? json_integer(s->priority) : nullptr, "probe",
+		                               s->is_backup ? line->backup_probe : nullptr));
 	}
 }
 

@@ -15,6 +15,7 @@ struct line_server {
 	uint16_t port; // 0: the endpoint's target
 	bool is_for_snat; // it is an item of "snat", and not of "to"
 	bool is_backup; // likewise of "backup"
+	uint8_t priority; // with "ordered"; else 0
 };
 
 struct vip_line {
@@ -22,6 +23,7 @@ struct vip_line {
 	struct network_name network; // empty if none was given
 	struct ip_addr vip; // of "address", or unspecified
 	bool has_targets;
+	json_t *backup_probe; // NULL: none was given
 	uint16_t targets[LIMIT_ENDPOINTS_PER_VIP]; // the servers' port for each endpoint; 0: the endpoint's own
 	uint32_t n_servers; // at least 1
 	struct line_server *servers; // those of "to" and "backup", and then those of "snat"
@@ -36,7 +38,7 @@ void vip_line_fini(struct vip_line *line);
 json_t *vip_line_make_endpoint(const struct typed_ports *typed, bool as_is);
 
 // Adds the servers to the document's endpoints and to its "snat" list. All servers must have addresses by now. Returns
-// ERR_INVALID if a backend is listed twice with different ports.
+// ERR_INVALID if a backend is also a backup, or if its ports seem meant for several endpoints.
 NODISCARD int vip_line_add_dips(struct vip_line *line, struct error *err);
 
 // Returns the name of the argument that listed this server.

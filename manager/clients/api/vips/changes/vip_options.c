@@ -23,6 +23,7 @@ static const struct vip_option {
 	{ .name = "prefer", .needs_holder = true },
 	{ .name = "sync_group", .needs_holder = true },
 	{ .name = "on_failover" },
+	{ .name = "failback" },
 	{ .name = "self_source" },
 	{ .name = "assign_address" },
 	{ .name = "balance", .is_of_endpoint = true, .prefers_tcp = true },

@@ -89,11 +89,15 @@ export function resumeAddition(status) {
   if (endpoint && !document.querySelector("dialog[open]")) openAddition(status, endpoint);
 }
 
-/** @param {string} vip @param {string} endpoint @param {Endpoint["dips"][number]} backend */
-export function removeButton(vip, endpoint, { dip, vm }) {
+/**
+ * @param {string} vip @param {string} endpoint @param {Endpoint["dips"][number]} backend
+ * @param {boolean} needsPort the endpoint may have the address at other ports too
+ */
+export function removeButton(vip, endpoint, { dip, vm, port: own }, needsPort) {
+  const port = (needsPort && own) || undefined;
   /** @param {boolean} dry_run */
   const send = async (dry_run) =>
-    (await request("delete", "/v1/vips/{vip}/backends/{dip}", { vip, dip, endpoint, dry_run })).data;
+    (await request("delete", "/v1/vips/{vip}/backends/{dip}", { vip, dip, endpoint, port, dry_run })).data;
   const onclick = () => confirmChange({
     title: `Remove ${vm ?? dip} from ${endpoint}?`,
     verb: "Remove",

@@ -50,6 +50,7 @@ static const struct exception {
 	{ "limits", KUBE_SCOPE_VIP, .reason = by_parts },
 	{ "snat", KUBE_SCOPE_VIP, .reason = by_parts },
 	{ "assign_address", KUBE_SCOPE_VIP, .reason = "kube-proxy or the network plugin takes the address" },
+	{ "failback", KUBE_SCOPE_VIP, .reason = "the controller chooses the backends, and gives all nodes one priority" },
 	{ "prefer", KUBE_SCOPE_VIP, .naming = KUBE_NAMES_NODE },
 	{ "sync_group", KUBE_SCOPE_VIP, .naming = KUBE_NAMES_GROUP },
 	{ "syn_per_s", KUBE_SCOPE_LIMITS, .key = "max-connections-per-second" },

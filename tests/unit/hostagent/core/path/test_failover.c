@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "hostagent/core/path/network/self_source.h"
 #include "tests/unit/hostagent/fixture.h"
 
@@ -50,8 +51,8 @@ static void in_both_families(void (*test)(void))
 static void set_mode(enum backend_mode mode)
 {
 	static struct passive_backend items[2];
-	items[0] = (struct passive_backend){ ref(VIP), ref(DIP), be16_from(53), IP_PROTO_UDP, (uint8_t)mode };
-	items[1] = (struct passive_backend){ ref(VIP), ref(DIP), be16_from(80), IP_PROTO_TCP, (uint8_t)mode };
+	items[0] = (struct passive_backend){ ref(VIP), ref(DIP), be16_from(53), IP_PROTO_UDP, .mode = mode };
+	items[1] = (struct passive_backend){ ref(VIP), ref(DIP), be16_from(80), IP_PROTO_TCP, .mode = mode };
 	agent_use_passive(&f.agent, &(struct passive_table){ mode == MODE_ACTIVE ? 0 : 2, items });
 	while (agent_review_flows(&f.agent))
 		continue;
@@ -168,6 +169,50 @@ FAMILY_TEST(a_client_that_still_reaches_a_passive_backend_is_served_for_a_moment
 	ck_assert_int_eq(client_sends(PORT, TCP_ACK), DROP_FAILOVER_CLOSED);
 }
 
+// Gives the DIP's TCP endpoint a second instance, at port 8081.
+static void add_instance(void)
+{
+	const struct ip_addr addr = test_addr(of(VIP));
+	struct vip_config *vip = vip_config_clone(store_lookup_vip(&f.store, &addr));
+	struct endpoint *e = vip->endpoints + (vip_config_lookup_endpoint(vip, IP_PROTO_TCP, 80) - vip->endpoints);
+	e->dips = memory_resize(e->dips, e->n_dips + 1, sizeof *e->dips);
+	e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = test_addr(of(DIP)), .port = 8081, .weight = 1 };
+	ck_assert_int_eq(vip_config_validate(vip, nullptr), 0);
+	fixture_change(&f, test_put_vip(vip));
+}
+
+FAMILY_TEST(a_fenced_backend_gets_no_new_connection)
+{
+	add_instance();
+	open_connection(PORT);
+	set_mode(MODE_FENCED);
+	ck_assert_int_eq(client_sends(PORT, TCP_ACK), DROP_FAILOVER_CLOSED);
+	ck_assert_int_eq(client_sends(PORT + 1, TCP_SYN), DROP_FAILOVER_CLOSED);
+	set_mode(MODE_ACTIVE);
+	open_connection(PORT + 1);
+}
+
+FAMILY_TEST(instances_share_new_connections_by_weight_and_keep_their_open_ones)
+{
+	constexpr uint16_t n_clients = 100;
+	struct passive_backend items[] = {
+		{ ref(VIP), ref(DIP), be16_from(80), IP_PROTO_TCP, MODE_ACTIVE, be16_from(8080), 1 },
+		{ ref(VIP), ref(DIP), be16_from(80), IP_PROTO_TCP, MODE_ACTIVE, be16_from(8081), 3 },
+	};
+	add_instance();
+	open_connection(PORT);
+	agent_use_passive(&f.agent, &(struct passive_table){ 2, items });
+	for (uint16_t i = 1; i <= n_clients; i++)
+		ck_assert_int_eq(client_sends(PORT + i, TCP_SYN), DROP_NONE);
+	uint32_t n_at_second = 0;
+	for (uint32_t i = 0; i < f.agent.flows.high_water; i++)
+		n_at_second += f.agent.flows.entries[i].dip_port == be16_from(8081);
+	ck_assert_msg(n_at_second > 60 && n_at_second < 90, "%u", n_at_second);
+	items[0].share = 0;
+	ck_assert_int_eq(vm_sends(PORT, TCP_ACK), DROP_NONE);
+	set_mode(MODE_ACTIVE);
+}
+
 FAMILY_TEST(each_end_of_an_aborted_connection_gets_the_number_that_it_expects)
 {
 	open_connection(PORT);
@@ -268,8 +313,9 @@ FAMILY_TEST(the_machine_sees_the_vip_in_the_place_of_its_own_address_only)
 	expect_source("203.0.113.70", PORT + 1, "203.0.113.70");
 }
 
-SUITE_MAIN("agent failover", a_muted_flow_stays_muted_in_the_next_process,
-           a_standby_sends_no_datagram_until_it_is_active_again,
+SUITE_MAIN("agent failover", a_fenced_backend_gets_no_new_connection,
+           instances_share_new_connections_by_weight_and_keep_their_open_ones,
+           a_muted_flow_stays_muted_in_the_next_process, a_standby_sends_no_datagram_until_it_is_active_again,
            a_client_that_still_reaches_a_passive_backend_is_served_for_a_moment,
            each_end_of_an_aborted_connection_gets_the_number_that_it_expects,
            only_a_new_connection_gets_through_an_aborted_flow,

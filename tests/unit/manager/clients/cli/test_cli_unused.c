@@ -72,7 +72,7 @@ START_TEST(a_dropped_part_gets_a_warning_and_the_line_without_it_gets_none)
 		const char *unused;
 		const char *warning;
 	} cases[] = {
-		{ "vip remove-backend 203.0.113.10", "10.1.1.11", "10.1.1.11:81", "port is ignored" },
+		{ "dip drain", "10.1.1.11", "10.1.1.11:81", "port is ignored" },
 		{ "check", "http://127.0.0.1/", "http://127.0.0.1/healthz", "path is ignored" },
 		{ "explain 192.0.2.1", "http://203.0.113.10", "http://203.0.113.10/a", "path is ignored" },
 		{ "explain 192.0.2.1 203.0.113.10:80 --protocol", "udp", "icmp", "port is ignored" },

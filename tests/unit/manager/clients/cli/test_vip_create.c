@@ -319,13 +319,33 @@ START_TEST(an_assignment_takes_backends_by_name_and_port)
 	CHECK_RUN("ctl vip set web dips+=vm2 endpoints+=443:8443", 0, "unchanged");
 	CHECK_RUN("ctl vip set web 'endpoints[80].dips+={dip: vm2, weight: 3}'", 0, "unchanged");
 	CHECK_RUN("ctl vip set web dips-=vm1:8443 'endpoints[80].dips+=vm2:81'", 0, "applied");
-	BACKENDS_ARE("10.1.1.11:8080 10.1.1.12:81 10.1.1.12:8443");
-	CHECK_RUN("ctl vip set web dips-=vm1 endpoints-=443:8443", 0, "applied");
+	BACKENDS_ARE("10.1.1.11:8080 10.1.1.12:81 10.1.1.12:8080 10.1.1.12:8443");
+	CHECK_RUN("ctl vip set web dips-=vm1,vm2:8080 endpoints-=443:8443", 0, "applied");
 	BACKENDS_ARE("10.1.1.12:81");
 	CHECK_RUN("ctl vip set web dips-=vm1", 0, "unchanged", "10.1.1.11 is not in the list");
 	CHECK_RUN("ctl vip set web dips-=vm9", 2, "dips: no VM or server is called \"vm9\"");
 	CHECK_RUN("ctl vip set web \"$(printf 'labels-=\\033[2J')\"", 0, "\\x1b[2J is not in the list");
 	CHECK_RUN("ctl vip set web \"$(printf 'dips-=\\033[2J')\"", 2, "\\x1b[2J");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_command_names_an_instance_by_its_port)
+{
+	begin();
+	CREATE("web --address 192.0.2.1 --port 80 --to vm1:81,vm1:82 --backup vm2:81 --ordered --backup-probe none", 3,
+	       "created");
+	CHECK_RUN("ctl vip show web", 0, "backup", "priority-3  none");
+	CHECK_RUN("ctl vip add-backend web vm1:83 --priority 4 --probe http/up --dry-run", 4, "priority 4", "/up");
+	CHECK_RUN("ctl vip add-backend web vm1:83 --priority 4 --probe http/up", 0, "backend added");
+	BACKENDS_ARE("10.1.1.11:81 10.1.1.11:82 10.1.1.11:83 10.1.1.12:81");
+	CHECK_RUN("ctl vip add-backend web vm1 --weight 2", 1, "several ports");
+	CHECK_RUN("ctl dip drain vm1:82", 1, "only one of its backends");
+	CHECK_RUN("ctl vip show web -o json | ctl vip apply -f -", 0, "unchanged");
+	CHECK_RUN("ctl vip remove-backend web vm1:82", 0, "backend removed");
+	BACKENDS_ARE("10.1.1.11:81 10.1.1.11:83 10.1.1.12:81");
+	CHECK_RUN("ctl vip remove-backend web vm1", 0, "backend removed");
+	BACKENDS_ARE("10.1.1.12:81");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -371,10 +391,11 @@ START_TEST(a_first_guess_works_or_leads_there)
 }
 END_TEST
 
-SUITE_MAIN("vip create", an_assignment_takes_backends_by_name_and_port, an_option_and_its_assignment_have_the_same_plan,
-           a_first_guess_works_or_leads_there, as_is_assigns_the_address_on_servers_unless_told_otherwise,
-           each_option_of_failover_changes_only_its_field, all_ports_and_snat_need_no_document,
-           the_name_may_have_a_tenant_which_chooses_among_namesakes, vip_set_reads_a_probe_as_vip_create_does,
-           wrong_options_are_named, an_omitted_probe_is_the_default_of_a_new_endpoint_and_keeps_that_of_a_stored_one,
+SUITE_MAIN("vip create", an_assignment_takes_backends_by_name_and_port, a_command_names_an_instance_by_its_port,
+           an_option_and_its_assignment_have_the_same_plan, a_first_guess_works_or_leads_there,
+           as_is_assigns_the_address_on_servers_unless_told_otherwise, each_option_of_failover_changes_only_its_field,
+           all_ports_and_snat_need_no_document, the_name_may_have_a_tenant_which_chooses_among_namesakes,
+           vip_set_reads_a_probe_as_vip_create_does, wrong_options_are_named,
+           an_omitted_probe_is_the_default_of_a_new_endpoint_and_keeps_that_of_a_stored_one,
            an_edit_declines_a_probe_or_adds_the_default, the_cluster_supplies_pool_family_servers_and_tenant,
            several_ports_are_mapped_and_each_has_its_probe, a_vip_is_created_once_and_replaced_only_on_request)

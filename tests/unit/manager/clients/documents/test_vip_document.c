@@ -23,6 +23,10 @@ static void print_type(FILE *out, const struct field *f)
 	char words[FIELD_WORDS_BYTES];
 	switch (f->type) {
 	case FIELD_NUMBER:
+		if (field_is_own_probe(f)) {
+			fputs("object |", out);
+			break;
+		}
 		fprintf(out, "number | %llu to %llu", (unsigned long long)f->least, (unsigned long long)f->most);
 		if (f->zero != NULL)
 			fprintf(out, "; 0: %s", f->zero);
@@ -113,7 +117,7 @@ static json_t *make_example(const struct record *record)
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
 		json_t *value = NULL;
-		if (f->is_alternative)
+		if (f->is_alternative || (f->name == NULL && f->type == FIELD_LIST))
 			continue;
 		if (field_lists_objects(f) && f->record != &label_record)
 			value = json_pack("[o]", make_example(f->record));

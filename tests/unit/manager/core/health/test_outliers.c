@@ -66,7 +66,8 @@ static void report(struct probe_result result)
 
 static void set_probe(uint32_t i, bool is_healthy)
 {
-	struct probe_result result = { key_of(i).dip, key_of(i).vip, TRAFFIC_TCP, 80, is_healthy, .cause = "probe" };
+	struct probe_result result = { key_of(i).dip,   key_of(i).vip, TRAFFIC_TCP, 80, .is_healthy = is_healthy,
+		                           .cause = "probe" };
 	outliers_on_health(&w.judge.outliers, "host1", &(struct health_report){ .n = 1, .items = &result });
 	report(result);
 }

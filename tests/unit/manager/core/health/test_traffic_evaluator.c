@@ -47,7 +47,7 @@ static struct vip_config *put_vip(const char *addr, uint32_t n_endpoints, uint32
 			.protocol = TRAFFIC_TCP, .port = 80 + i, .n_dips = n_dips, .dips = memory_array(n_dips, sizeof *e->dips)
 		};
 		for (uint32_t k = 0; k < n_dips; k++)
-			e->dips[k] = (struct endpoint_dip){ dip_of(k), 8080, 1, false };
+			e->dips[k] = (struct endpoint_dip){ .dip = dip_of(k), .port = 8080, .weight = 1 };
 	}
 	put((struct change){ .key = object_key_of_addr(OBJECT_VIP, &vip->vip), .vip = vip });
 	return vip;

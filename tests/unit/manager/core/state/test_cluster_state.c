@@ -51,7 +51,7 @@ START_TEST(what_breaks_a_rule_is_refused_with_the_field_and_changes_nothing)
 		{ "vip 203.0.113.11 shop web tcp 80", ERR_INVALID, "endpoints[0].dips: must contain at least one" },
 		{ "vip 203.0.113.11 shop", ERR_INVALID, "endpoints: must contain at least one" },
 		{ "vip 203.0.113.11 shop web tcp 80 10.1.1.11:80*0", ERR_INVALID, "weight" },
-		{ "vip 203.0.113.11 shop web tcp 80 10.1.1.11:80 10.1.1.11:81", ERR_INVALID, "listed twice" },
+		{ "vip 203.0.113.11 shop web tcp 80 10.1.1.11:80 10.1.1.11:80", ERR_INVALID, "listed twice" },
 		{ "vip 203.0.113.11 shop web icmp 80 10.1.1.11:80", ERR_INVALID, "protocol" },
 		{ "vip 10.1.1.11 shop web tcp 80 10.1.1.12:80", ERR_CONFLICT, "is the DIP of VM \"vm1\" on host \"host1\"" },
 		{ "vip 10.1.2.11 shop web tcp 80 10.1.1.12:80", ERR_CONFLICT, "is a DIP of VIP 203.0.113.10" },

@@ -244,7 +244,8 @@ START_TEST(a_prefix_gives_at_most_4096_locators)
 		e->dips = memory_resize(e->dips, 1024, sizeof *e->dips);
 		e->n_dips = 0;
 		for (uint32_t i = first; i < first + 1024 && i < LOCATOR_SEARCH_MAX; i++)
-			e->dips[e->n_dips++] = (struct endpoint_dip){ ip_addr_from_v4(be32_from(0x0a01ffff - i)), 80, 1, false };
+			e->dips[e->n_dips++] =
+				(struct endpoint_dip){ .dip = ip_addr_from_v4(be32_from(0x0a01ffff - i)), .port = 80, .weight = 1 };
 		ALLOWED(put(OPERATOR, test_put_valid_vip(vip)));
 	}
 	ck_assert_str_eq(start("shop", "web"), "10.1.239.255");

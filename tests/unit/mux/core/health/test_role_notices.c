@@ -173,7 +173,28 @@ START_TEST(stamps_follow_the_real_time_and_go_back_only_with_a_clock_that_was_fa
 }
 END_TEST
 
-SUITE_MAIN("role notices", stamps_follow_the_real_time_and_go_back_only_with_a_clock_that_was_far_ahead,
+START_TEST(a_mux_fences_the_priorities_that_it_does_not_use_unless_it_may_be_out_of_date)
+{
+	begin();
+	struct vip_config *vip = test_letters_vip(VIP, "a b c");
+	vip->closes_on_failover = true;
+	vip->endpoints[0].dips[2].is_backup = true;
+	fixture_put_vip(mux, vip);
+	put_history("a", false);
+	ck_assert_str_eq(sent_after_us(0), "-UR");
+	put_history("c", false);
+	ck_assert_str_eq(sent_after_us(0), "RRS");
+	avoidance.avoided.has_leader = false;
+	ck_assert_str_eq(sent_after_us(ROLE_NOTICE_REPEAT_US), "UU-");
+	const struct backend_key key = { test_addr(VIP), test_letter('c'), 80, IP_PROTO_TCP };
+	((struct backend_report *)keyed_array_put(&avoidance.avoided.reports, &key))->until_us[BACKEND_SERVES] = UINT64_MAX;
+	ck_assert_str_eq(sent_after_us(ROLE_NOTICE_REPEAT_US), "RR-");
+	end();
+}
+END_TEST
+
+SUITE_MAIN("role notices", a_mux_fences_the_priorities_that_it_does_not_use_unless_it_may_be_out_of_date,
+           stamps_follow_the_real_time_and_go_back_only_with_a_clock_that_was_far_ahead,
            the_roles_in_a_holder_vip_follow_the_address_at_once_and_are_repeated,
            a_holder_without_a_backend_of_its_own_replaces_nobody,
            a_spread_vip_causes_notices_only_if_it_closes_and_leaves_a_backend_out,

@@ -1,4 +1,5 @@
 // What is probed, when, and what is reported of it; and the judgement of one target.
+#include "common/base/memory.h"
 #include "hostagent/core/health/probes/http_status.h"
 #include "hostagent/core/health/probes/probes.h"
 #include "common/model/objects/machine.h"
@@ -105,6 +106,35 @@ static const char *next_report(uint32_t max)
 	health_report_fini(&r);
 	return text;
 }
+
+START_TEST(a_backend_has_its_own_probe_or_none_and_a_maintenance_page_passes_with_any_status)
+{
+	struct probe http = every_second;
+	http.type = PROBE_HTTP;
+	http.path[0] = '/';
+	http.expect_min = http.expect_max = 200;
+	set_up();
+	struct vip_config *v = probe_vip("203.0.113.1", 1);
+	probe_vip_add(v, 80, DIP1, &http);
+	struct endpoint *e = v->endpoints;
+	e->dips = memory_resize(e->dips, e->n_dips = 5, sizeof *e->dips);
+	for (uint16_t i = 0; i < 5; i++)
+		e->dips[i] = (struct endpoint_dip){ .dip = test_addr(DIP1), .port = 1 + i, .weight = 1, .is_backup = i >= 3 };
+	e->dips[4].priority = 3;
+	ck_assert_int_eq(endpoint_set_own_probe(e, &e->dips[1], &every_second, nullptr), 0);
+	ck_assert_int_eq(endpoint_set_own_probe(e, &e->dips[2], &(struct probe){}, nullptr), 0);
+	probe_store_put_vip(&store, v);
+	configure();
+	char text[128] = "";
+	for (const struct probe_endpoint *x = probes.endpoints; x < probes.endpoints + probes.n_endpoints; x++) {
+		const struct probe_what *what = &probes.targets[x->target].what;
+		text_format(strchr(text, '\0'), 24, "%u:%s:%u ", x->instance_port, probe_type_name(what->type),
+		            what->expect_max);
+	}
+	ck_assert_str_eq(text, "1:http:200 2:tcp:0 4:http:200 5:http:599 ");
+	tear_down();
+}
+END_TEST
 
 START_TEST(a_new_agent_probes_its_own_server_at_once_and_spreads_the_probes_of_vms)
 {
@@ -662,6 +692,7 @@ END_TEST
 SUITE_MAIN("agent probes", the_hanging_probes_of_one_tenant_leave_sockets_for_another,
            the_data_plane_hears_of_udp_endpoints_from_the_first_failure_on,
            endpoints_that_ask_the_same_of_a_dip_share_one_probe,
+           a_backend_has_its_own_probe_or_none_and_a_maintenance_page_passes_with_any_status,
            a_new_agent_probes_its_own_server_at_once_and_spreads_the_probes_of_vms,
            nothing_is_probed_until_its_interface_is_known_to_be_there, the_first_result_decides_and_later_ones_in_a_row,
            what_comes_and_goes_needs_more_and_more_successes, a_vm_that_is_ill_from_the_start_is_no_flapping_one,
