@@ -44,6 +44,8 @@ static void on_packet(const struct server *from, const uint8_t *frame, const str
 	const struct vip *v = vip_at(&src);
 	if (v == NULL)
 		return;
+	if ((p->tcp_flags & (TCP_PSH | TCP_FIN)) != 0)
+		connections_on_write(from, v);
 	if (ntohs(p->dst_port) < OPEN_PORTS_END) {
 		connections_on_segment(from, v, frame, p);
 		return;

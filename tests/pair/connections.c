@@ -79,6 +79,37 @@ void connections_renew(void)
 	fiber_sleep(CLIENTS_ANSWER_US);
 }
 
+// Each open connection sends ten times a second, so two writers take turns much more often than this.
+#define TURN_US SECOND_US
+
+static struct writers {
+	const struct server *last;
+	uint64_t first_turn_us; // of the present series
+	uint64_t last_turn_us;
+	uint64_t longest_us;
+} writers[VIPS_MAX];
+
+void connections_on_write(const struct server *by, const struct vip *v)
+{
+	struct writers *w = &writers[v - vips];
+	if (by == w->last)
+		return;
+	if (world_us - w->last_turn_us > TURN_US)
+		w->first_turn_us = world_us;
+	w->last = by;
+	w->last_turn_us = world_us;
+	if (world_us - w->first_turn_us > w->longest_us)
+		w->longest_us = world_us - w->first_turn_us;
+}
+
+uint64_t connections_take_overlap_us(const struct vip *v)
+{
+	const uint64_t us = writers[v - vips].longest_us;
+	writers[v - vips].longest_us = 0;
+	trace("clients: %s had two writers for %u ms", v->name, (unsigned)(us / MS_US));
+	return us;
+}
+
 void connections_on_segment(const struct server *from, const struct vip *v, const uint8_t *frame,
                             const struct parsed *p)
 {

@@ -29,3 +29,9 @@ void connections_renew(void);
 // Takes a segment that a server has sent to a port below OPEN_PORTS_END.
 void connections_on_segment(const struct server *from, const struct vip *v, const uint8_t *frame,
                             const struct parsed *p);
+
+// Records that a server has answered a new or an open connection.
+void connections_on_write(const struct server *by, const struct vip *v);
+
+// Returns the longest time since the last call for which both servers took turns at answering the VIP's connections.
+uint64_t connections_take_overlap_us(const struct vip *v);

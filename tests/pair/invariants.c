@@ -11,6 +11,8 @@
 
 enum { CONNECTS_MAX = 3000 }; // between two checks; the probes and a search for a leader need some hundreds
 
+#define OVERLAP_US (2 * SECOND_US) // the limit of docs/internals/priorities.md
+
 struct status {
 	int code;
 	json_t *json; // NULL: the server is not connected
@@ -108,6 +110,17 @@ static void check_active(const struct vip *v, const struct outcome *o, const str
 		report_violation("an event at the standby has cost the active server clients", v->name);
 }
 
+static void check_writer(const struct vip *v, const struct outcome *o)
+{
+	const struct server *writer = find_active(o);
+	if (is_served(o) && writer == NULL)
+		report_violation("new clients reach two priorities", v->name);
+	if (is_served(o) && writer != v->preferred && is_in_service(v->preferred, v))
+		report_violation("the backup gets clients although the first priority can serve", v->name);
+	if (connections_take_overlap_us(v) > OVERLAP_US)
+		report_violation("both servers take writes for longer than the limit", v->name);
+}
+
 static void check_group(const struct vip *v, const struct outcome *outcomes)
 {
 	const struct outcome *o = &outcomes[v - vips];
@@ -153,7 +166,8 @@ static bool must_survive(const struct vip *v, const struct open_connection *c)
 		return false;
 	if (!v->closes && !lan_drops_tunnels) // otherwise a move of the address ends it
 		return true;
-	return must_stay_at(s, v) || (!events_record(server_peer(s))->had_service && is_in_service(s, v));
+	const bool is_first = v->has_backup && s == v->preferred && events_record(s)->n_events == 0 && is_in_service(s, v);
+	return is_first || must_stay_at(s, v) || (!events_record(server_peer(s))->had_service && is_in_service(s, v));
 }
 
 static void check_connections(const struct vip *v, const struct outcome *o, const struct outcome *meanwhile)
@@ -292,6 +306,8 @@ void invariants_check(void)
 		check_service(v, o, is_split);
 		if (v->stays_at_holder)
 			check_active(v, o, &meanwhile[v - vips], is_split);
+		else if (v->has_backup && !is_split)
+			check_writer(v, o);
 		if (v->sync_group != NULL)
 			check_group(v, outcomes);
 		check_refusal(v, &meanwhile[v - vips]);

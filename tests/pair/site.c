@@ -32,6 +32,8 @@ static const struct vip all_vips[] = {
 	  .sync_group = "db" },
 	{ "prefer1", "192.0.2.246", "refuse", .stays_at_holder = true, .preferred = &servers[0] },
 	{ "prefer2", "192.0.2.247", "send", .stays_at_holder = true, .preferred = &servers[1] },
+	{ "writer1", "192.0.2.250", "refuse", .closes = true, .has_backup = true, .preferred = &servers[0] },
+	{ "writer2", "2001:db8::242", "send", .closes = true, .has_backup = true, .preferred = &servers[1] },
 	{ "newer", "192.0.2.248", "send", .stays_at_holder = true, .is_newer = true },
 };
 
@@ -162,14 +164,17 @@ static void create_vip(const struct vip *v)
 	char more[64] = "";
 	if (v->has_udp)
 		(void)text_format(udp, sizeof udp, ",%d:%d/udp", VIP_UDP_PORT, SERVICE_PORT);
-	if (v->preferred != NULL)
+	if (v->has_backup)
+		(void)text_format(more, sizeof more, " --backup %s", server_peer(v->preferred)->name);
+	else if (v->preferred != NULL)
 		(void)text_format(more, sizeof more, " --prefer %s", v->preferred->name);
 	else if (v->sync_group != NULL)
 		(void)text_format(more, sizeof more, " --sync-group %s", v->sync_group);
 	require_success(site_ctl(&servers[0], NULL,
-	                         "vip create %s --address %s --port %d:%d%s --to server1,server2 --probe tcp:%d "
+	                         "vip create %s --address %s --port %d:%d%s --to %s --probe tcp:%d "
 	                         "--when-all-down %s --serve %s%s%s",
-	                         v->name, v->address, VIP_TCP_PORT, SERVICE_PORT, udp, SERVICE_PORT, v->when_all_down,
+	                         v->name, v->address, VIP_TCP_PORT, SERVICE_PORT, udp,
+	                         v->has_backup ? v->preferred->name : "server1,server2", SERVICE_PORT, v->when_all_down,
 	                         v->stays_at_holder ? "holder" : "all", more, v->closes ? " --on-failover close" : ""));
 }
 

@@ -13,6 +13,7 @@ struct vip {
 	const char *when_all_down;
 	bool stays_at_holder;
 	bool closes; // on a failover
+	bool has_backup; // the server that is not preferred
 	bool has_udp;
 	bool is_newer; // than the servers' snapshots
 	const struct server *preferred;

@@ -6,6 +6,7 @@
 #include "tests/sim/networks.h"
 #include "tests/sim/rivals.h"
 #include "tests/sim/snat.h"
+#include "tests/sim/writers.h"
 
 #define UDP_TIMEOUT_US 500000u
 #define BURST_CONNECTIONS 60
@@ -55,6 +56,10 @@ void client_break(struct sim *s, uint32_t connection, enum cause cause)
 	struct connection *c = &s->connections[connection];
 	if (connection_is_over(c))
 		return;
+	if ((cause == CAUSE_RESET || cause == CAUSE_VM_RESET) && writers_was_fenced(s, c->vm, c->answered_us)) {
+		client_cut(s, connection);
+		return;
+	}
 	bool is_beyond = !sim_has_rival(s) && !c->is_outbound && c->vm != NONE && !managers_knows_owner(s, connection);
 	s->stats.broken[cause]++;
 	s->stats.broken_beyond_history += is_beyond;
@@ -115,7 +120,7 @@ void client_cut(struct sim *s, uint32_t connection)
 	if (connection_is_over(&s->connections[connection]))
 		return;
 	s->stats.cut++;
-	TRACE(s, connection, "cut: its lease was ended by an operator");
+	TRACE(s, connection, "cut: an operator has ended its lease, or its VM is fenced");
 	end(s, connection, CONN_CUT);
 	forget_halves(s, connection);
 }

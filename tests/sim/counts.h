@@ -30,6 +30,7 @@ enum cause {
 	X(UNANSWERED,                                                                                                         \
 	  "unanswered") /* a SYN or a datagram had no answer although the VIP had healthy DIPs, from 3 s after an event on */ \
 	X(FAILING, "failing_vm") /* a connection began at a VM whose probe had failed for 2 s, without a leader */            \
+	X(TWO_WRITERS, "two_writers") /* with --ordered, two VMs of a VIP took data for over 2 s */                           \
 	X(ORDER, "fastpath_order") /* a packet overtook one that was sent before it on the other way */                       \
 	X(EXPLAINED,                                                                                                          \
 	  "explained_wrongly") /* a packet went another way than a mux or an agent had said when it was asked */              \
@@ -81,7 +82,7 @@ struct sim_stats {
 	uint64_t mux_kills;
 	uint64_t outbound; // connections of VMs that were opened
 	uint64_t refused; // outbound connections that the agent refused for want of ports
-	uint64_t cut; // outbound connections whose lease was revoked
+	uint64_t cut; // outbound connections whose lease was revoked, and those of fenced VMs
 	uint64_t snat_flows;
 	uint64_t snat_held; // packets that waited for ports
 	uint64_t snat_asked; // requests of agents, repeated ones too

@@ -7,12 +7,14 @@
 #include "tests/sim/machine.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
+#include "tests/sim/writers.h"
 
 #define GONE_US 2000000U // health.host_gone_ms
 #define DEAD_US 15000000U // health.host_dead_s
 #define ALONE_US 3000000U // a mux that starts waits so long for a leader
 #define RECONNECT_US 1000000U
 #define REPORT_US 500000U // between an agent's reports of failing probes
+#define FENCE_LAG_US 100000U // hosts note a fence at each tick
 #define TCP_ANSWERED_US 2000000U // after a fault begins or ends, each SYN has an answer
 #define UDP_ANSWERED_US 6000000U // and each datagram
 
@@ -358,6 +360,8 @@ void failover_on_opened(struct sim *s, uint32_t connection)
 void failover_on_unanswered(struct sim *s, uint32_t connection)
 {
 	const struct connection *c = &s->connections[connection];
+	if (writers_was_fenced(s, c->target, c->asked_us - FENCE_LAG_US)) // the muxes disagree
+		return;
 	if (is_calm(s, c) && (c->protocol == IP_PROTO_TCP || s->failover->one_way_until_us == 0))
 		truth_violated(s, VIOLATION_UNANSWERED, "connection %u has no answer", connection);
 }

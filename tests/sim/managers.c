@@ -133,9 +133,12 @@ static void fill_endpoint(const struct sim *s, uint32_t vip, struct endpoint *e,
 	CHECK(e->dips != NULL);
 	for (uint32_t i = vip; i < s->options.n_dips; i += s->options.n_vips)
 		if (s->vms[i].is_in)
-			e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = sim_addr(s, dip_address(s, i)),
-				                                          .port = dip_port,
-				                                          .weight = s->vms[i].weight };
+			e->dips[e->n_dips++] =
+				(struct endpoint_dip){ .dip = sim_addr(s, dip_address(s, i)),
+				                       .port = dip_port,
+				                       .weight = s->vms[i].weight,
+				                       .is_backup = s->options.is_ordered && i != vip,
+				                       .priority = s->options.is_ordered ? (uint8_t)(1 + i / s->options.n_vips) : 0 };
 }
 
 // DIPs in a second `snat` list, too: that of the network's next VIP.
@@ -166,6 +169,7 @@ static struct change put_vip(const struct sim *s, uint32_t vip, bool is_private)
 	v->vip = sim_addr(s, is_private ? private_vip_dip(s, vip) : vip_address(vip));
 	v->is_private = is_private;
 	networks_fill_vip(s, vip, v);
+	v->closes_on_failover = s->options.is_ordered;
 	v->drain_s = s->options.drain_s;
 	v->idle_tcp_s = s->options.idle_s;
 	v->n_endpoints = 2;

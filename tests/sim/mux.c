@@ -17,6 +17,7 @@
 #include "tests/sim/networks.h"
 #include "tests/sim/rivals.h"
 #include "tests/sim/snat.h"
+#include "tests/sim/writers.h"
 
 struct mux_core {
 	struct path_notes answers;
@@ -29,6 +30,7 @@ struct mux_core {
 	struct tables_pair tables;
 	struct path_probes paths;
 	struct avoidance avoidance;
+	struct role_notices roles;
 	struct mux_limits *limits; // NULL: it can do all that comes
 	struct addr_handles *handles; // NULL without --ip6
 	struct filters *filters; // NULL without --filters. The machine gets them with the first tables
@@ -124,6 +126,9 @@ static void make_core(struct sim *s, uint32_t mux)
 	make_pins(s, core);
 	path_probes_init(&core->paths, !s->options.is_ip6, s->options.is_ip6, sim_now(s));
 	avoidance_init(&core->avoidance);
+	role_notices_init(&core->roles);
+	if (s->options.is_ordered) // notices go to the family of the mux's own address
+		core->avoidance.avoided.own = sim_addr(s, m->address);
 	core->worker.backend_reports = sim_is_sabotaged(s, "no-reports") ? NULL : &core->reports;
 	core->limits = overload_limits_create(s);
 	if (sim_has_filters(s))
@@ -149,6 +154,7 @@ void mux_free(struct sim *s, uint32_t mux)
 	addr_handles_destroy(core->handles);
 	path_probes_fini(&core->paths);
 	avoidance_fini(&core->avoidance);
+	role_notices_fini(&core->roles);
 	memory_free(core->vips);
 	memory_free(core->limits);
 	memory_free(core->pins_memory);
@@ -195,6 +201,16 @@ static void review_cache(const struct sim *s, struct sim_mux *m, const struct ta
 	end_iteration(m->core);
 }
 
+static enum vip_presence find_presence(const struct vip_config *vip, const void *user)
+{
+	return PRESENCE_SHARED;
+}
+
+static struct role_source role_source_of(const struct sim_mux *m)
+{
+	return (struct role_source){ &m->store, m->core->tables.live, &m->core->avoidance.avoided, find_presence, nullptr };
+}
+
 static void use_objects(struct sim *s, struct sim_mux *m, const struct distribution_update *u,
                         const struct tables_change *change)
 {
@@ -209,6 +225,8 @@ static void use_objects(struct sim *s, struct sim_mux *m, const struct distribut
 	tables_pair_turn(&m->core->tables, &update);
 	CHECK(path_probes_change(&m->core->paths, &m->store, change) == 0);
 	avoidance_on_change(&m->core->avoidance, &m->store, change);
+	const struct role_source roles = role_source_of(m);
+	CHECK(!s->options.is_ordered || role_notices_follow(&m->core->roles, &roles, change) == 0);
 	if (m->core->cache != NULL)
 		review_cache(s, m, &update);
 	if (m->core->filters != NULL) {
@@ -313,6 +331,9 @@ void mux_on_tick(struct sim *s, uint32_t mux)
 	if (!mux_is_up(s, mux) || !m->has_tables || sim_is_sabotaged(s, "no-avoidance") ||
 	    sim_is_sabotaged(s, "no-silence"))
 		return;
+	const struct role_source roles = role_source_of(m);
+	if (s->options.is_ordered)
+		writers_send_notices(s, mux, &core->roles, &roles);
 	while (path_notes_take(&core->answers, notes))
 		path_probes_on_answer(&core->paths, notes, sim_now(s));
 	const uint32_t n = path_probes_step(&core->paths, sim_now(s), notes, PATH_NOTES_MAX);

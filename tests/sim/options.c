@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/limits.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/rivals.h"
 
@@ -209,6 +210,8 @@ static const char help[] =
 	"Connections:\n"
 	"  --affinity           endpoints have client affinity; each client opens 256 connections\n"
 	"  --balance-load       TCP endpoints balance by load\n"
+	"  --ordered            each VIP has one writer, and closes the others' connections. Only IPv4, and without "
+	"--filters\n"
 	"  --connections N      their number [20000]\n"
 	"  --seconds S          the period in which they start [60]\n"
 	"  --lifetime MIN:MAX   in seconds; short ones are more frequent [0.5:25]\n"
@@ -269,6 +272,7 @@ static const char help[] =
 	"  no-silence           neither managers nor muxes notice unreachable hosts\n"
 	"  no-avoidance         muxes ignore their probes and the hosts' reports\n"
 	"  no-reports           muxes ignore only the reports, and so forget the connections at stand-ins\n"
+	"  no-notices           agents get no role notices\n"
 	"  no-floor             agents get leases without waiting for the muxes\n"
 	"  shifted-leases       a worker uses the range next to its own\n"
 	"  wrong-vm             one packet in 64 reaches another VM\n"
@@ -386,6 +390,7 @@ enum option_id {
 	OPT_WORKER_DELAY,
 	OPT_IP6,
 	OPT_AFFINITY,
+	OPT_ORDERED,
 	OPT_BALANCE_LOAD,
 	OPT_MUXES,
 	OPT_HOSTS,
@@ -440,6 +445,7 @@ static const struct option table[] = {
 	{ "worker-delay", required_argument, NULL, OPT_WORKER_DELAY },
 	{ "ip6", no_argument, NULL, OPT_IP6 },
 	{ "affinity", no_argument, NULL, OPT_AFFINITY },
+	{ "ordered", no_argument, NULL, OPT_ORDERED },
 	{ "balance-load", no_argument, NULL, OPT_BALANCE_LOAD },
 	{ "muxes", required_argument, NULL, OPT_MUXES },
 	{ "hosts", required_argument, NULL, OPT_HOSTS },
@@ -550,6 +556,7 @@ static void take_option(struct sim_options *o, int id, const char *text)
 	case OPT_FILTERS: o->filters = parse_filters(text); break;
 	case OPT_IP6: o->is_ip6 = true; break;
 	case OPT_AFFINITY: o->has_affinity = true; break;
+	case OPT_ORDERED: o->is_ordered = true; break;
 	case OPT_BALANCE_LOAD: o->balances_load = true; break;
 	case OPT_CHURN: parse_churn(text, o); break;
 	case OPT_EXPLAIN: o->explain = number("explain", text, 1, UINT32_MAX); break;
@@ -591,6 +598,10 @@ static const char *find_rival_conflict(const struct sim_options *o)
 // NULL: the options go together.
 static const char *find_conflict(const struct sim_options *o)
 {
+	if (o->is_ordered && (o->is_ip6 || o->filters != FILTERS_NONE || o->mode != MODE_ANANTA))
+		return "--ordered: cannot be combined with --ip6, --filters or --mode";
+	if (o->is_ordered && o->n_dips > LIMIT_PRIORITY * o->n_vips)
+		return "--ordered: a VIP has more DIPs than there are priorities";
 	if (o->mode != MODE_ANANTA && find_rival_conflict(o) != NULL)
 		return find_rival_conflict(o);
 	if (o->locator_bits > 0 && o->n_networks == 0)

@@ -77,6 +77,7 @@ struct sim_options {
 	bool has_vms; // with `filters`: the hosts keep their VMs, and only the agents have filters (shared_host.h)
 	bool is_ip6;
 	bool has_affinity;
+	bool is_ordered;
 	bool balances_load;
 	uint32_t worker_delay_us; // from a frame in its ring until a worker wakes, at most
 	uint32_t n_muxes;

@@ -323,6 +323,7 @@ struct sim {
 	struct links *links;
 	struct migrations *migrations;
 	struct server_faults *failover;
+	struct writers *writers; // NULL without --ordered
 	uint32_t *servers; // heads of the chains of servers' halves
 	uint64_t ends_us; // when all connections are over, and what waits has had time to settle; 0: not yet
 

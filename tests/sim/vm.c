@@ -7,6 +7,7 @@
 #include "tests/sim/locators.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/writers.h"
 
 #define SYN_TIMEOUTS_MAX 6
 
@@ -187,6 +188,7 @@ void half_on_segment(struct sim *s, uint32_t half, const struct datagram *d)
 		if (content.connection != connection || content.vm != vm || content.number != h->tcp.n_in - 1)
 			client_break(s, connection, CAUSE_WRONG_VM);
 		h->tcp.n_out += content.n_asked;
+		writers_on_data(s, h->vm);
 	}
 	const struct connection *c = &s->connections[connection];
 	const bool closes_first = (outcome & TCP_DATA) && c->is_closed_by_vm && c->n_requests == 0;

@@ -11,6 +11,7 @@
 #include "tests/sim/rivals.h"
 #include "tests/sim/shared_host.h"
 #include "tests/sim/snat.h"
+#include "tests/sim/writers.h"
 
 #define TICK_US 100000u
 #define CLOCK_SKEW_US 5000000u
@@ -86,6 +87,7 @@ struct sim *sim_create(const struct sim_options *options, const uint32_t *follow
 	explained_create(s);
 	migrate_create(s);
 	failover_create(s);
+	writers_create(s);
 	machines_create(s);
 	rivals_create(s);
 	make_vms(s);
@@ -133,6 +135,7 @@ void sim_destroy(struct sim *s)
 	for (uint32_t i = 0; i < s->packets.n_chunks; i++)
 		memory_free(s->packets.chunks[i]);
 	failover_destroy(s);
+	writers_destroy(s);
 	memory_free(s->muxes);
 	memory_free(s->hosts);
 	memory_free(s->vms);
