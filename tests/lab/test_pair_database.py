@@ -13,6 +13,7 @@ from test_lost_servers import Site
 from test_ways_in import in_home
 
 DATABASE = "postgresql://shop:secret@192.0.2.240/shop?connect_timeout=2"
+ORDERED = DATABASE.replace(".240", ".241")
 WRITE = "insert into orders default values returning inet_server_addr();"
 
 
@@ -45,8 +46,8 @@ class Database(Site):
         eventually(lambda: standby.run("su", "-", "postgres", "-c", "psql shop -Atc 'select count(*) from orders'").stdout == n, "the standby has all rows")
         return int(n)
 
-    def open_pooled(self, server):
-        pooled = self.enterContext(subprocess.Popen(self.segment.client.command("psql", DATABASE, "-XAtq"), env=ENVIRONMENT, text=True,
+    def open_pooled(self, server, database=DATABASE):
+        pooled = self.enterContext(subprocess.Popen(self.segment.client.command("psql", database, "-XAtq"), env=ENVIRONMENT, text=True,
                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
         self.addCleanup(pooled.kill)
         self.assert_writes(pooled, server)
@@ -98,5 +99,25 @@ class Database(Site):
 
             pooled = self.open_pooled(first)
             second.power_on()
-        self.assert_writes(pooled, first)
-        self.assertGreater(self.wait_until_copied(second), n_rows)
+            page.run("anantactl status")
+            self.assert_writes(pooled, first)
+            self.assertGreater(self.wait_until_copied(second), n_rows)
+
+            first.anantactl("vip", "delete", "db")
+            second.run("pg_ctlcluster", self.version, "main", "promote")
+            page.run("--ordered")
+        self.check_pool_has_one_writer()
+
+    def open_pool(self, server):
+        client = self.segment.client
+        eventually(lambda: client.run("psql", ORDERED, "-XAtqc", WRITE, check=False).stdout.strip() == server.address, f"{server.name} is the writer")
+        return [self.open_pooled(server, ORDERED) for _ in range(5)]
+
+    def check_pool_has_one_writer(self):
+        """Both databases accept writes, so only the VIP keeps the pool from writing to the backup after the failback."""
+        pool = self.open_pool(self.first)
+        for action, writer in (("stop", self.second), ("start", self.first)):
+            self.first.systemctl(action, f"postgresql@{self.version}-main")
+            former, pool = pool, self.open_pool(writer)
+            for pooled in former:
+                self.assert_ended(pooled)
