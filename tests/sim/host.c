@@ -18,6 +18,7 @@
 #include "tests/sim/rivals.h"
 #include "tests/sim/shared_host.h"
 #include "tests/sim/snat.h"
+#include "tests/sim/writers.h"
 
 #define FLOW_OWNER 7
 #define METERS 512
@@ -636,6 +637,7 @@ void host_on_tick(struct sim *s, uint32_t host)
 		return;
 	if (f != NULL)
 		poll_filters(s, host_agent(s, host), f);
+	writers_on_host_tick(s, host);
 	while (agent_review_flows(host_agent(s, host)))
 		;
 	agent_set_now(host_agent(s, host), sim_now(s));

@@ -4,7 +4,7 @@
 
 import { unusedName } from "../../base/format.js";
 
-/** @typedef {{dip: string, port?: number | string, weight?: number | string, backup?: boolean}} Backend */
+/** @typedef {{dip: string, port?: number | string, weight?: number | string, backup?: boolean, priority?: number}} Backend */
 /** @typedef {{type: string, [field: string]: unknown}} Probe */
 /**
  * @typedef {object} Endpoint

@@ -92,10 +92,15 @@ function dipTable(status, endpoint) {
   /** @param {Endpoint["dips"][number]} row */
   const drainsOf = ({ drain }) => (drain ? [{ ...drain, vip: drain.of === "all" ? null : vip }] : []);
   const loadOf = loadMeters(status, endpoint);
-  return table(`Backends of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
+  const repeated = new Set(endpoint.dips.filter(({ dip }, i) => dip === endpoint.dips[i + 1]?.dip).map(({ dip }) => dip));
+  /** Whether the endpoint has this address at several ports. @param {{dip: string}} row */
+  const isInstance = ({ dip }) => repeated.has(dip);
+  return table(`Backends of ${endpoint.name}`, endpoint.dips, (row) => (isInstance(row) ? withPort(row.dip, row.port) : row.dip), [
     ["Backend", (row) => [link("dip", row.dip, row.vm ?? row.dip), h("small", {}, withPort(row.dip, row.port))]],
     ["Host", (row) => link("host", row.host), "minor"],
-    ["Health", (row) => [dipHealth(row, Boolean(row.drained_since) && (counts.of(row.dip)?.open ? "draining" : "drained")), row.backup && h("small", {}, "Backup")]],
+    ["Health", (row) => [dipHealth(row, Boolean(row.drained_since) && (counts.of(row.dip)?.open ? "draining" : "drained")),
+      row.backup && h("small", {}, row.priority === 2 ? "Backup" : `Priority ${row.priority}`),
+      row.probe && h("small", {}, `Probe: ${row.probe.text}`)]],
     ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
     ["Share", (row) => meter(now(row, "share")), "number minor"],
     ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],
@@ -106,7 +111,7 @@ function dipTable(status, endpoint) {
     ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
     (may("drain") || may("apply")) && ["Action", (row) => h("div.actions", {},
       may("drain") && dipDrainButton([row], drainsOf(row), vip),
-      may("apply") && removeButton(vip, endpoint.name, row)), "number"],
+      may("apply") && removeButton(vip, endpoint.name, row, isInstance(row) || endpoint.dips.length < endpoint.n_dips)), "number"],
   ]);
 }
 

@@ -209,7 +209,7 @@ export class Form extends SchemaForm {
   /** @param {Endpoint} endpoint @param {string} path @param {(endpoint: Endpoint) => void} change */
   #balancing(endpoint, path, change) {
     const hasBalance = endpoint.protocol === "tcp" || endpoint.balance !== undefined;
-    const hasMinimum = endpoint.dips.some(({ backup }) => backup) || endpoint.min_backends !== undefined;
+    const hasMinimum = endpoint.dips.some(({ backup, priority }) => backup || priority) || endpoint.min_backends !== undefined;
     return (hasBalance || hasMinimum) && h("div.inputs", {},
       hasBalance && this.select("Balance", `${path}.balance`, endpoint.balance ?? "hash", BALANCES, (balance) =>
         change(withFields(endpoint, { balance: balance === "hash" ? "" : balance }))),
@@ -226,7 +226,9 @@ export class Form extends SchemaForm {
     const isTenantOpen = !stored && !picked.length && !vip.in && vip.tenant === "default" && !isTenant();
     // So does it decide the network, until one is chosen.
     const network = vip.in ?? (stored || picked.length ? "" : undefined);
-    const indexes = new Map(endpoint.dips.map(({ dip }, i) => [dip, i]));
+    /** @type {Map<string, number[]>} */
+    const indexes = new Map();
+    endpoint.dips.forEach(({ dip }, i) => indexes.set(dip, [...indexes.get(dip) ?? [], i]));
     const isShared = endpoint.dips.every(({ port }) => port === endpoint.dips[0].port);
 
     /** @param {string} dip */
@@ -240,12 +242,16 @@ export class Form extends SchemaForm {
 
     /** @param {string} dip @param {Child} name */
     const row = (dip, name) => {
-      const i = indexes.get(dip);
-      const at = `${path}.dips[${i}]`;
-      const marks = i === undefined ? {} : this.marks(`${at}.dip`);
+      const instances = indexes.get(dip) ?? [];
+      const marks = instances.length ? this.marks(`${path}.dips[${instances[0]}].dip`) : {};
       const box = h("label.choice", {},
-        h("input", { type: "checkbox", ...marks, checked: i !== undefined, onchange: () => toggle(dip) }), name);
-      if (i === undefined) return box;
+        h("input", { type: "checkbox", ...marks, checked: instances.length > 0, onchange: () => toggle(dip) }), name);
+      return instances.length ? [box, ...instances.flatMap((i) => inputsOf(dip, i))] : box;
+    };
+
+    /** @param {string} dip @param {number} i */
+    const inputsOf = (dip, i) => {
+      const at = `${path}.dips[${i}]`;
       const ownsPortError = i > 0 || !isShared;
       /** @param {"port" | "weight"} field @param {Props} props */
       const input = (field, props) => h("label.brief", {}, h("small", {}, capital(field)), h("input", {
@@ -255,14 +261,13 @@ export class Form extends SchemaForm {
           withBackend(endpoint, i, { [field]: numberOf(target.value.trim()) }))),
       }));
       return [
-        box,
         translatesPort(endpoint) && input("port", ownsPortError ? this.marks(`${at}.port`) : {}),
         input("weight", { ...this.marks(`${at}.weight`), placeholder: 1 }),
         h("label.brief", {}, h("small", {}, "Backup"), h("input", {
-          type: "checkbox", role: "switch", ...this.marks(`${at}.backup`), checked: Boolean(endpoint.dips[i].backup),
+          type: "checkbox", role: "switch", ...this.marks(`${at}.backup`), checked: Boolean(endpoint.dips[i].backup || endpoint.dips[i].priority),
           "aria-label": `Backup role of ${this.choices.lookup(dip)?.vm ?? dip}`,
           onchange: ({ target }) => this.change(withEndpoint(vip, this.index,
-            withBackend(endpoint, i, { backup: target.checked || undefined }))),
+            withBackend(endpoint, i, { backup: target.checked || undefined, priority: undefined }))),
         })),
         this.error(`${at}.dip`, `${at}.weight`, `${at}.backup`, ownsPortError ? `${at}.port` : ""),
       ];

@@ -400,7 +400,8 @@ START_TEST(one_scan_follows_the_history_and_has_the_flows_pinned_that_began_too_
 	ck_assert_int_eq(run_scan(), 0);
 	struct vip_config *vip = make_vip();
 	vip->endpoints->dips = memory_resize(vip->endpoints->dips, 2, sizeof *vip->endpoints->dips);
-	vip->endpoints->dips[vip->endpoints->n_dips++] = (struct endpoint_dip){ test_addr(of(THERE)), port, 1, false };
+	vip->endpoints->dips[vip->endpoints->n_dips++] =
+		(struct endpoint_dip){ .dip = test_addr(of(THERE)), .port = port, .weight = 1 };
 	delete_history();
 	open_flows(20);
 	fixture_change(&f, test_put_valid_vip(vip)); // no history leads to half of them
