@@ -17,6 +17,7 @@ SHAPES = {
         {"name": "kept", "tenant": TENANT, "family": "ipv4", "reserved": True},
         *({"vip": "203.0.113.21", "tenant": TENANT, "endpoints": [{**ENDPOINT, **fields}]} for fields in (
             {"probe": {"type": "https"}}, {"probe": {"type": "udp"}}, {"probe": {"type": "grpc"}},
+            *({"dips": [{**ENDPOINT["dips"][0], "probe": {"type": name}}]} for name in ("https", "udp", "grpc")),
             {"port": None, "ports": "80-81", "dips": [{"dip": "10.1.1.11"}]})),
         {"vip": "203.0.113.21", "tenant": TENANT, "serve": "holder", "endpoints": [ENDPOINT]},
         {"vip": "203.0.113.21", "tenant": TENANT, "endpoints": [{**ENDPOINT, "as_is": True, "dips": [{"dip": "10.1.1.11", "port": 80}]}]},
