@@ -358,6 +358,8 @@ static int validate_probe(const struct endpoint *e, struct error *err)
 
 static int validate_balance(const struct vip_config *vip, const struct endpoint *e, struct error *err)
 {
+	if (e->affinity_timeout_s != 0 && e->affinity == AFFINITY_NONE)
+		return error_set(err, ERR_INVALID, "affinity_timeout_s: needs `affinity: client`");
 	if (e->balance != BALANCE_LOAD)
 		return 0;
 	if (e->protocol != PROTOCOL_TCP)

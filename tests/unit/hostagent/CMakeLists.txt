@@ -61,6 +61,8 @@ ananta_test(agent-snat-model PURE SOURCES core/snat/test_snat_model.c DEPENDS ag
 ananta_test(agent-dhcp PURE SOURCES core/path/test_dhcp.c DEPENDS agent_fixture)
 ananta_test(agent-services PURE SOURCES core/path/test_services.c DEPENDS agent_fixture)
 ananta_test(agent-metering PURE SOURCES core/path/test_metering.c DEPENDS agent_fixture)
+ananta_test(agent-closing PURE SOURCES core/path/test_closing.c DEPENDS agent_fixture)
+ananta_test(agent-stick-table PURE SOURCES core/flows/test_stick_table.c DEPENDS agent_core)
 ananta_test(agent-kept-clients PURE SOURCES core/path/test_kept_clients.c DEPENDS agent_fixture)
 ananta_test(agent-balance PURE SOURCES core/path/test_balance.c DEPENDS agent_fixture)
 ananta_test(agent-recovery PURE SOURCES core/path/test_recovery.c DEPENDS agent_fixture)

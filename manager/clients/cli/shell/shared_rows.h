@@ -87,6 +87,14 @@
 	OPTION("--on-failover", "keep|close", VALUE_TEXT, \
 	       "keep (the default) or close the connections of a backend that becomes unhealthy or a standby", \
 	       .presence = (presence_)), \
+	OPTION("--after-drain", "keep|close", VALUE_TEXT, \
+	       "close: reset the connections that a backend still has when its drain time ends (default: keep)", \
+	       .presence = (presence_)), \
+	OPTION("--affinity", "none|client", VALUE_TEXT, \
+	       "client: all connections from one address reach one backend (default: none)", .presence = (presence_)), \
+	OPTION("--affinity-timeout", "SECONDS", VALUE_NUMBER, \
+	       "with --affinity client: how long a backend keeps a client after its last connection", \
+	       .argument = "affinity_timeout_s", .presence = (presence_)), \
 	OPTION("--self-source", "link-local|vip", VALUE_TEXT, \
 	       "the client address that a server sees if it reaches itself through the VIP (default: link-local)", \
 	       .presence = (presence_)), \

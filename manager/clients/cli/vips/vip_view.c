@@ -81,6 +81,8 @@ static void print_servers(const json_t *status)
 		printf("prefer   %s\n", json_get_text(document, "prefer"));
 	if (is_word(document, "on_failover", "close"))
 		puts("failover connections to a backend that becomes unhealthy or a standby are closed");
+	if (is_word(document, "after_drain", "close"))
+		puts("drain    connections that outlast the drain time are closed");
 	if (is_word(document, "self_source", "vip"))
 		puts("self     a server that calls itself sees the VIP as the client");
 	if (is_word(document, "assign_address", "active"))

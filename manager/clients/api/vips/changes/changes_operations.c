@@ -20,6 +20,11 @@
 	"The health check, as TYPE[:PORT][/PATH], a URL or `none`, or one for each port, with commas between them."
 #define TAKE_OVER_TEXT "Allow another owner or name. It also lets an operator take a resting address of a pool."
 
+#define ARGS_SESSIONS                                                                                               \
+	ARG("affinity", ARG_WORD, IN_BODY, "As in an endpoint's document.", .shape = "'none'|'client'"),                \
+		ARG("affinity_timeout_s", ARG_NUMBER, IN_BODY, "As in an endpoint's document.", .least = 1, .most = 86400), \
+		ARG("after_drain", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'keep'|'close'")
+
 #define ARGS_FAILOVER                                                                                            \
 	ARG("prefer", ARG_MUX_NAME, IN_BODY, "The server that holds the address whenever it can serve, or `none`."), \
 		ARG("sync_group", ARG_TEXT, IN_BODY, "As in the VIP's document, or `none`."),                            \
@@ -63,7 +68,7 @@ static const struct operation operations[] = {
 		  ARG("private", ARG_FLAG, IN_BODY, "Give the VIP an address of the backends' network."),
 		  ARG("labels", ARG_JSON, IN_BODY, "As in the VIP's document.", .shape = "{*: string}"),
 		  ARG("announce", ARG_TEXT, IN_BODY, "`bgp` or `segment`, as in the VIP's document."),
-		  ARG("serve", ARG_TEXT, IN_BODY, "`all` or `holder`, as in the VIP's document."), ARGS_FAILOVER,
+		  ARG("serve", ARG_TEXT, IN_BODY, "`all` or `holder`, as in the VIP's document."), ARGS_FAILOVER, ARGS_SESSIONS,
 		  ARG("when_all_down", ARG_TEXT, IN_BODY, "`send`, `refuse` or `withdraw`, as in the VIP's document."),
 		  ARG("replace", ARG_FLAG, IN_BODY, "Replace the whole configuration of a VIP that has this name."),
 		  ARG("take_over", ARG_FLAG, IN_BODY, TAKE_OVER_TEXT), ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
@@ -79,7 +84,7 @@ static const struct operation operations[] = {
 	  ARGUMENTS(ARG_VIP, ARG("probe", ARG_TEXT, IN_BODY, PROBE_TEXT, .most = PROBE_TEXT_MAX),
 	            ARG("endpoint", ARG_TEXT, IN_BODY, ENDPOINT_TEXT),
 	            ARG("serve", ARG_WORD, IN_BODY, "The field `serve` of the VIP's document.", .shape = "'all'|'holder'"),
-	            ARGS_BALANCE, ARGS_FAILOVER, ARGS_CHANGE),
+	            ARGS_BALANCE, ARGS_FAILOVER, ARGS_SESSIONS, ARGS_CHANGE),
 	  "VipChange", .has_etag = true, .run = vip_patch_run },
 	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", nullptr, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",
 	  .run = vip_writes_delete },

@@ -15,6 +15,8 @@ import { unusedName } from "../../base/format.js";
  * @property {boolean} [as_is]
  * @property {string} [balance]
  * @property {number | string} [min_backends]
+ * @property {string} [affinity]
+ * @property {number | string} [affinity_timeout_s]
  * @property {Probe} [probe]
  * @property {Backend[]} dips
  */

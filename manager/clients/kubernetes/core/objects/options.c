@@ -64,6 +64,7 @@ static const struct exception {
 	{ "port", KUBE_SCOPE_PORT, .reason = by_spec },
 	{ "ports", KUBE_SCOPE_PORT, .reason = by_spec },
 	{ "affinity", KUBE_SCOPE_PORT, .reason = by_spec },
+	{ "affinity_timeout_s", KUBE_SCOPE_PORT, .reason = by_spec },
 	{ "allow", KUBE_SCOPE_PORT, .reason = by_spec },
 	{ "deny", KUBE_SCOPE_PORT, .reason = by_spec },
 	{ "as_is", KUBE_SCOPE_PORT, .reason = "ananta.io/delivery decides this field" },
