@@ -49,6 +49,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/commit/commit.c
   core/path/commit/direct.c
   core/path/commit/follow.c
+  core/path/conntrack/closing.c
   core/path/conntrack/datagrams.c
   core/path/conntrack/failover.c
   core/path/conntrack/flows.c
@@ -122,6 +123,8 @@ ananta_pure_library(agent_core SOURCES
   core/path/state/vm_macs.c
   core/health/bans.c
   core/flows/client_flows.c
+  core/flows/stick_table.c
+  core/path/conntrack/persistence.c
   core/health/ejections.c
   core/health/modes.c
   core/health/notice_stamps.c
@@ -194,6 +197,7 @@ ananta_library(agent_io SOURCES
   io/control/control_status.c
   io/flows/flow_file.c
   io/flows/flow_files.c
+  io/flows/stick_files.c
   io/direct_control.c
   io/flows/flow_transfer.c
   io/link_watch.c

@@ -103,6 +103,7 @@ enum message_type {
 	MESSAGE_CONNECTIONS_REQUEST, // to the leader, and from it to agents (connection.h)
 	MESSAGE_CONNECTIONS_REPLY,
 	MESSAGE_OWNER_REPORTS, // agent to leader: where backends have moved flows; not answered
+	MESSAGE_CLOSE_REQUEST, // to the leader; answered by a CONNECTIONS_REPLY
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };

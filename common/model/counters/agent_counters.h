@@ -49,6 +49,7 @@
 	X(gateway_echoes, COUNTER, "Pings from VMs to their gateway that the agent answered.") \
 	X(egress_delayed, COUNTER, "Packets that waited for the egress limit of their DIP.") \
 	X(flows_kept_with_client, COUNTER, "Flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
+	X(affinity_evictions, COUNTER, "Clients that were forgotten before their affinity timeout, because the table was full.") \
 	X(services_refusing, COUNTER, "Times that passive health checking saw a backend answer its clients with ICMP port unreachable.") \
 	X(flows_created, COUNTER, "Flows that began with a SYN or a datagram.") \
 	X(flows_unmetered, COUNTER, "Flows missing from the connection counters, because the host has too many pairs of endpoint and backend.") \
@@ -61,6 +62,7 @@
 	X(flows_expired, COUNTER, "Flows that reached their idle timeout.") \
 	X(idle_resets, COUNTER, "Connections reset at both ends after their idle timeout.") \
 	X(failover_resets, COUNTER, "Connections closed by on_failover, because their backend became unhealthy or a standby.") \
+	X(flows_closed, COUNTER, "Flows that `connection close` or `after_drain` has closed.") \
 	X(flows_muted, COUNTER, "UDP flows in which a standby or a failed backend may no longer send.") \
 	X(backends_passive, GAUGE, "Backends that stand by or have been failed over, counted once for each endpoint.") \
 	X(flows_replaced, COUNTER, "Flows replaced by a new connection from the same client port.") \

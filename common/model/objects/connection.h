@@ -1,7 +1,9 @@
-// The request and the reply of `anantactl connection list` (docs/internals/queries.md#connections).
+// The request and the reply of `anantactl connection list` and `connection close` (docs/internals/queries.md#connections).
 //
 //   client --CONNECTIONS_REQUEST--> leader --the same, with its id and the reader's tenants--> agents
 //   client <--CONNECTIONS_REPLY---- leader <--one CONNECTIONS_REPLY of each-------------------
+//
+// A client closes connections with a CLOSE_REQUEST instead, which takes other rights. The rest is the same.
 #pragma once
 
 #include "common/model/explain.h"
@@ -14,6 +16,12 @@
 #define CONNECTIONS_MISSING_MAX 32 // hosts that a reply names
 
 enum connection_direction : uint8_t { CONNECTION_ANY, CONNECTION_INBOUND, CONNECTION_OUTBOUND };
+
+enum connections_action : uint8_t {
+	CONNECTIONS_LIST,
+	CONNECTIONS_COUNT_OPEN, // the dry run of the next one
+	CONNECTIONS_CLOSE,
+};
 
 struct end_filter {
 	struct optional_prefix addrs; // not set: any
@@ -31,6 +39,7 @@ struct connections_request {
 	struct end_filter remote;
 	uint8_t protocol; // 0: any
 	enum connection_direction direction;
+	enum connections_action action;
 	uint32_t limit; // 0: only count
 	// The leader sets the rest, whatever a client has sent.
 	uint64_t id;
@@ -68,6 +77,8 @@ struct connections_reply {
 	struct listed_connection *items;
 	uint64_t n_left_out; // they match, but exceed the limit
 	uint64_t n_kernel_only; // flows of any client at the matching endpoints (hostagent/core/path/cache/kernel_only.h)
+	uint64_t n_closed; // or that would be, in a dry run
+	enum connections_action action; // that an agent has performed. Those of 0.7.0 always list
 	char failure[NAME_BYTES]; // why an agent has no list; "": it has one
 	// From the leader:
 	uint32_t n_answered; // hosts

@@ -55,16 +55,24 @@ static int add_owners(struct config_build *b, struct owners_map *m, const struct
 {
 	const struct vip_config *config = store_lookup_vip(b->store, &vip->vip);
 	const bool stays_at_holder = config != NULL && config->stays_at_holder;
+	const bool closes_after_drain = config != NULL && config->closes_after_drain;
+	const struct endpoint *e = config != NULL ? vip_config_lookup_endpoint(config, h->protocol, h->port) : NULL;
+	const uint32_t affinity_timeout_s = e != NULL ? e->affinity_timeout_s : 0;
 	struct endpoint_owners *before =
 		previous == NULL ? NULL : *owners_slot(previous, config_handle(b, &vip->vip), be16_from(h->port), h->protocol);
 	const bool is_same = before != NULL && before->fingerprint == owners_fingerprint(vip, h) &&
-	                     before->stays_at_holder == stays_at_holder;
+	                     before->stays_at_holder == stays_at_holder &&
+	                     before->closes_after_drain == closes_after_drain &&
+	                     before->affinity_timeout_s == affinity_timeout_s;
 	struct endpoint_owners *o = is_same ? owners_ref(before) : NULL;
 	int code = is_same ? 0 : owners_create_next(b->handles, vip, h, before, &o);
 	if (code != 0)
 		return code;
-	if (!is_same)
+	if (!is_same) {
 		o->stays_at_holder = stays_at_holder;
+		o->closes_after_drain = closes_after_drain;
+		o->affinity_timeout_s = affinity_timeout_s;
+	}
 	code = map_insert(MAP_OF(&owners_kind, m), &o);
 	if (code != 0)
 		owners_unref(o);

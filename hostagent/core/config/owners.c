@@ -249,6 +249,11 @@ uint32_t owners_weight(const struct endpoint_owners *o, struct addr_ref dip)
 	return d != NULL ? d->weight : 0;
 }
 
+bool owners_has_dip(const struct endpoint_owners *o, struct addr_ref dip)
+{
+	return find_dip(o, dip) != nullptr;
+}
+
 bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip)
 {
 	const struct owner_dip *d = find_dip(o, dip);

@@ -27,6 +27,8 @@ struct endpoint_owners {
 	be16 vip_port;
 	uint8_t protocol;
 	bool stays_at_holder; // of its VIP: buckets do not decide, so a flow begins at the DIP that the mux has chosen
+	bool closes_after_drain; // of its VIP
+	uint32_t affinity_timeout_s;
 	uint32_t n_refs;
 	uint64_t fingerprint; // of the history that it was made from
 	uint32_t n_dips; // of all generations
@@ -98,6 +100,9 @@ struct bucket_pair owners_pair(const struct endpoint_owners *o, uint64_t flow_ha
 
 // Returns the DIP's weight in the present generation, or 0 if it is no member.
 uint32_t owners_weight(const struct endpoint_owners *o, struct addr_ref dip);
+
+// Returns true if the DIP is a present or an earlier owner.
+bool owners_has_dip(const struct endpoint_owners *o, struct addr_ref dip);
 
 // Does the DIP get new connections, by the present generation?
 bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip);

@@ -41,11 +41,12 @@ static bool is_stale(const struct flow_table *t, const struct flow_entry *e, uin
 	       head_of(t, e->remote, e->vip, e->dip) != head;
 }
 
-static bool is_open(const struct flow_table *t, const struct flow_entry *e)
+static bool is_open(const struct flow_table *t, const struct flow_entry *e, uint32_t most_idle_s)
 {
 	if (flow_entry_protocol(e) == IP_PROTO_TCP)
 		return !flow_entry_is_evictable(e);
-	return flow_entry_state(e) != FLOW_UDP_LOST && flow_entry_idle_s(t, e) < FLOW_IDLE_S;
+	const uint32_t idle_s = flow_entry_idle_s(t, e);
+	return flow_entry_state(e) != FLOW_UDP_LOST && (idle_s < FLOW_IDLE_S || idle_s < most_idle_s);
 }
 
 static bool is_of(const struct flow_table *t, const struct flow_entry *e, const struct flow_tuple *tuple)
@@ -72,7 +73,7 @@ const struct flow_entry *client_flows_next(const struct flow_table *t, const str
 		}
 		s->at = at;
 		s->n_seen++;
-		if (is_of(t, e, tuple) && is_open(t, e))
+		if (is_of(t, e, tuple) && is_open(t, e, s->idle_s))
 			return e;
 	}
 	return nullptr;

@@ -12,13 +12,14 @@
 // Appends a flow to the list for its client, VIP and DIP.
 void client_flows_note(const struct flow_table *t, const struct flow_entry *e);
 
-// All 0 before the first call.
 struct client_search {
+	uint32_t idle_s; // for which a flow without a connection counts, if that is longer than FLOW_IDLE_S
+	// 0 before the first call:
 	uint32_t n_seen;
 	uint32_t at;
 };
 
 // Returns the next open flow through an endpoint with the tuple's remote, VIP and DIP, or NULL if there are no more. A
-// TCP flow must be past its handshake, and any other must have been used within FLOW_IDLE_S.
+// TCP flow must be past its handshake, and any other must have been used within that idle time.
 const struct flow_entry *client_flows_next(const struct flow_table *t, const struct flow_tuple *tuple,
                                            struct client_search *s);

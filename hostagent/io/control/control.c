@@ -15,7 +15,9 @@
 #include "common/model/stored_causes.h"
 #include "hostagent/core/health/reports.h"
 #include "hostagent/io/control/control_parts.h"
+#include "hostagent/core/path/conntrack/closing.h"
 #include "hostagent/io/flows/flow_transfer.h"
+#include "hostagent/io/flows/stick_files.h"
 #include "hostagent/io/loader/steered.h"
 
 #define TEND_MS 1000 // between looks for VM interfaces that came or went
@@ -64,6 +66,28 @@ static void place_vms(struct control *c, struct agent_config *config)
 		data_plane_use_flows(c->dp, c->flows->tables.of);
 }
 
+static bool closes_after_drain(const struct vip_config *vip)
+{
+	return vip != nullptr && vip->closes_after_drain;
+}
+
+// Closes the connections of the drains that the next configuration ends, while the present one still authorizes them.
+static void end_drains(struct control *c, const struct agent_config *next, const struct config_change *change)
+{
+	const struct agent_config *live = data_plane_get_config(c->dp);
+	bool may_end = change->is_all;
+	for (uint32_t i = 0; i < change->n_vips; i++)
+		may_end |= closes_after_drain(change->vips[i].config) ||
+		           closes_after_drain(store_lookup_vip(&c->store, &change->vips[i].addr));
+	if (live == nullptr || !may_end || !closing_is_due(live, next))
+		return;
+	for (uint32_t shard = 0; shard < data_plane_shards(c->dp); shard++) {
+		struct drain_closing closing = { .next = next };
+		while (!data_plane_run(c->dp, shard, closing_end_drains, &closing) || closing.at != 0)
+			continue; // the watchdog deals with a worker that hangs
+	}
+}
+
 // An earlier process's filters carry its cached flows until the machine's port is open. They must not deliver a
 // connection that the new filters would not know, so the worker holds new packets back meanwhile.
 static struct agent_config *begin_sharing(struct control *c, struct agent_config *config)
@@ -95,6 +119,8 @@ static int use_store(struct control *c, const struct config_change *change)
 		return code;
 	}
 	place_vms(c, config);
+	stick_files_follow(c->flows, c->dp, &c->store, change);
+	end_drains(c, config, change);
 	walls_add_gateways(config->walls, c->config->node.gateways, c->config->node.n_gateways);
 	if (has_vms || probes_are_concerned(&c->store, c->config->node.name, change))
 		code = prober_configure(c->prober, &c->store);

@@ -85,6 +85,8 @@ bool flow_files_sort(struct flow_files *f, const struct agent_config *c)
 
 void flow_files_close(struct flow_files *f)
 {
-	for (uint32_t i = 0; i < AGENT_WORKERS_MAX; i++)
+	for (uint32_t i = 0; i < AGENT_WORKERS_MAX; i++) {
 		flow_file_close(&f->files[i]);
+		flow_file_close(&f->sticks[i]);
+	}
 }

@@ -11,6 +11,7 @@
 struct flow_files {
 	const struct state_dir *dir;
 	struct flow_file files[AGENT_WORKERS_MAX];
+	struct flow_file sticks[AGENT_WORKERS_MAX]; // stick_files.h
 	struct flow_tables tables; // the workers have copies, so these are out of date once there is a configuration
 	struct error shortage; // why there are fewer shards than wanted
 };

@@ -4,6 +4,7 @@
 #include "hostagent/core/path/conntrack/idle_resets.h"
 #include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/metering.h"
+#include "hostagent/core/path/conntrack/persistence.h"
 
 void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
 {
@@ -88,6 +89,8 @@ void agent_flow_remove(struct agent *a, struct flow_entry *e)
 	dip_flows_take(&a->dip_flows, e->dip, flow_entry_is_balanced(e), flow_entry_is_evictable(e));
 	if (flow_entry_has_fastpath(e))
 		fastpath_leave(a, e);
+	if (persistence_is_on(a))
+		persistence_on_removed(a, e);
 	metering_on_removed(a, e);
 	flow_table_remove(&a->flows, e);
 }
@@ -199,6 +202,8 @@ void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction 
 	flow_entry_move(&a->flows, e, direction, tcp_flags);
 	if (flow_entry_has_fastpath(e))
 		fastpath_on_moved(a, e, was_over);
+	if (persistence_is_on(a) && !was_over && flow_state_is_over(flow_entry_state(e)))
+		persistence_on_ended(a, e, !was_evictable);
 	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
 	metering_on_state(a, e);
@@ -213,6 +218,8 @@ void agent_flow_change_state(struct agent *a, struct flow_entry *e, enum flow_st
 	if (flow_entry_has_fastpath(e))
 		(void)fastpath_unpack(a, e);
 	flow_entry_turn(&a->flows, e, state);
+	if (persistence_is_on(a) && !was_over && (flow_state_is_over(state) || state == FLOW_UDP_LOST))
+		persistence_on_ended(a, e, !was_evictable);
 	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
 	metering_on_state(a, e);

@@ -28,10 +28,7 @@ bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct 
 	if (addr_ref_is_none(tuple->vip)) // an IPv6 address without a handle
 		return false;
 	const struct chain_flow f = chain_flow_of(a, tuple);
-	const uint8_t protocol = ip_protocol_of_endpoint(f.protocol);
-	const struct endpoint_owners *owners = agent_config_lookup_owners(a->config, f.vip, f.vip_port, protocol);
-	if (owners == nullptr)
-		owners = agent_config_find_present(a->config, f.vip, f.vip_port, protocol);
+	const struct endpoint_owners *owners = chain_find_endpoint(a->config, f.vip, f.vip_port, f.protocol);
 	if (owners == nullptr || owners->stays_at_holder)
 		return false;
 	*ret_owners = chain_find_owners(a, owners, &f);

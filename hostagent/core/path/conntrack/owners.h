@@ -59,6 +59,16 @@ static HOT_PATH struct bucket_owners chain_find_owners(const struct agent *a, co
 // Returns the owner history of the flow's endpoint, or NULL if its owners have not changed lately.
 const struct endpoint_owners *chain_owners_of_flow(const struct agent *a, const struct flow_entry *flow);
 
+// Returns the owners of the endpoint for this port and IP protocol, whether or not they have changed lately. Returns
+// NULL if there is no such endpoint.
+static inline const struct endpoint_owners *chain_find_endpoint(const struct agent_config *c, struct addr_ref vip,
+                                                                be16 vip_port, uint8_t ip_protocol)
+{
+	const uint8_t protocol = ip_protocol_of_endpoint(ip_protocol);
+	const struct endpoint_owners *o = agent_config_lookup_owners(c, vip, vip_port, protocol);
+	return o != nullptr ? o : agent_config_find_present(c, vip, vip_port, protocol);
+}
+
 // Returns a DIP's key in a search (config/owner_search.h).
 static inline uint64_t chain_search_key(const struct agent *a, struct addr_ref dip)
 {

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/conntrack/review.h"
 
+#include "hostagent/core/path/conntrack/closing.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/losses.h"
@@ -185,6 +186,9 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 		return true;
 	}
 	if (!knows_authorizations || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
+		return false;
+	const struct ground *of_dip = agent_config_authorization_of_dip(a->config, e->dip);
+	if (g == nullptr && holds(a, of_dip, a->review.done_handover) && closing_defer_removal(a, e))
 		return false;
 	counter_add(&a->counters.flows_disowned, 1);
 	agent_flow_remove(a, e);

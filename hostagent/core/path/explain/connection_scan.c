@@ -1,7 +1,10 @@
 #include "hostagent/core/path/explain/connection_scan.h"
 
 #include "common/bpf/cache/record_table.h"
+#include "hostagent/core/path/cache/kernel_only.h"
+#include "hostagent/core/path/conntrack/closing.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/persistence.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/packet/addresses.h"
 
@@ -153,28 +156,114 @@ static void count_kernel_only(const struct agent *a, struct connection_scan *s, 
 	}
 }
 
-bool connection_scan_slice(const struct agent *a, struct connection_scan *s)
+// Applies the filter to a client of an endpoint that has no entry in the flow table.
+static bool tuple_matches(const struct agent *a, const struct connection_scan *s, const struct tenant_hashes *tenants,
+                          const struct flow_tuple *t)
+{
+	struct flow_entry like;
+	flow_entry_make(t, FLOW_UDP, &like);
+	const struct connection_end client = { persistence_key(a, t).client, be16_to(t->remote_port) };
+	return service_matches(a, &s->request, &like) && end_matches(&s->request.remote, client) &&
+	       is_shown(a, &s->request, tenants, &like);
+}
+
+// Closes the kernel-only flows in the next slice of the records. Returns true after the last one.
+static bool scan_records(struct agent *a, struct connection_scan *s, const struct tenant_hashes *tenants)
+{
+	if (s->request.action == CONNECTIONS_LIST || a->cache == nullptr || !kernel_only_has_open_flows(a))
+		return true;
+	const uint32_t end = s->record_at + CONNECTION_SCAN_MATCHES;
+	while (s->record_at < record_table_count_blocks(a->records) * RECORD_SLOTS) {
+		if (s->record_at == end)
+			return false;
+		struct shared_record *r = record_table_at(a->records, s->record_at++);
+		struct flow_tuple t;
+		if (r->kernel_only_state != FLOW_UDP || !kernel_only_read_tuple(a, r, &t) || !tuple_matches(a, s, tenants, &t))
+			continue;
+		s->reply.n_closed++;
+		struct flow_entry *e = s->request.action == CONNECTIONS_CLOSE ? kernel_only_promote(a, r) : nullptr;
+		if (e != nullptr)
+			closing_close_flow(a, e);
+	}
+	return true;
+}
+
+static void take_flow(struct agent *a, struct connection_scan *s, struct flow_entry *e)
+{
+	if (s->request.action != CONNECTIONS_LIST) {
+		s->reply.n_closed += closing_is_open(e);
+		if (closing_is_open(e) && s->request.action == CONNECTIONS_CLOSE)
+			closing_close_flow(a, e);
+	} else if (s->reply.n_items < s->request.limit) {
+		list_flow(a, s, e);
+	} else {
+		s->reply.n_left_out++;
+	}
+}
+
+// Returns true after the last flow.
+static bool scan_flows(struct agent *a, struct connection_scan *s, const struct tenant_hashes *tenants)
 {
 	const struct connections_request *r = &s->request;
 	const uint32_t end = s->at + CONNECTION_SCAN_ENTRIES;
 	const uint32_t most_items = s->reply.n_items + CONNECTION_SCAN_LISTED;
-	struct tenant_hashes tenants;
-	hash_tenants(a, r, &tenants);
 	for (uint32_t n_matches = 0; s->at < a->flows.high_water;) {
 		if (s->at == end || n_matches == CONNECTION_SCAN_MATCHES || s->reply.n_items == most_items)
 			return false;
-		const struct flow_entry *e = &a->flows.entries[s->at++];
+		struct flow_entry *e = &a->flows.entries[s->at++];
 		if (!flow_matches(a, r, e))
 			continue;
 		n_matches++;
-		if (!is_shown(a, r, &tenants, e) || (r->is_restricted && flow_review_awaits_handover(a, e)))
+		if (is_shown(a, r, tenants, e) && !(r->is_restricted && flow_review_awaits_handover(a, e)))
+			take_flow(a, s, e);
+	}
+	return true;
+}
+
+static void list_stick(const struct agent *a, struct connection_scan *s, const struct stick_entry *e)
+{
+	s->reply.items[s->reply.n_items++] = (struct listed_connection){ .vip = { e->key.vip, be16_to(e->vip_port) },
+		                                                             .dip = { e->key.dip, be16_to(e->dip_port) },
+		                                                             .remote.addr = e->key.client,
+		                                                             .remote_at_vm.addr = e->key.client,
+		                                                             .protocol = e->protocol,
+		                                                             .direction = CONNECTION_INBOUND,
+		                                                             .idle_s = a->flows.now_s - e->seen_s,
+		                                                             .state = "remembered" };
+}
+
+// Returns true after the last remembered client.
+static bool scan_sticks(struct agent *a, struct connection_scan *s, const struct tenant_hashes *tenants)
+{
+	const struct connections_request *r = &s->request;
+	if (r->action == CONNECTIONS_COUNT_OPEN || (r->action == CONNECTIONS_LIST && r->is_restricted))
+		return true;
+	for (const uint32_t end = s->stick_at + CONNECTION_SCAN_MATCHES; s->stick_at < a->sticks.capacity;) {
+		if (s->stick_at == end)
+			return false;
+		struct stick_entry *e = &a->sticks.entries[s->stick_at++];
+		struct flow_tuple t;
+		if (!stick_entry_is_live(e, a->flows.now_s) || !persistence_read_tuple(a, e, &t) ||
+		    !tuple_matches(a, s, tenants, &t))
 			continue;
-		if (s->reply.n_items < r->limit)
-			list_flow(a, s, e);
+		if (r->action == CONNECTIONS_CLOSE)
+			e->timeout_s = 0;
+		else if (s->reply.n_items < r->limit)
+			list_stick(a, s, e);
 		else
 			s->reply.n_left_out++;
 	}
+	return true;
+}
+
+bool connection_scan_slice(struct agent *a, struct connection_scan *s)
+{
+	struct tenant_hashes tenants;
+	hash_tenants(a, &s->request, &tenants);
+	if (!scan_records(a, s, &tenants) || !scan_flows(a, s, &tenants) || !scan_sticks(a, s, &tenants))
+		return false;
 	count_kernel_only(a, s, &tenants);
-	s->at = 0;
+	s->reply.action = s->request.action;
+	s->record_at = s->at = s->stick_at = 0;
 	return true;
 }

@@ -9,6 +9,7 @@
 #include "hostagent/core/path/cache/kernel_only.h"
 #include "hostagent/core/path/conntrack/losses.h"
 #include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/conntrack/persistence.h"
 #include "hostagent/core/path/conntrack/pinning.h"
 #include "hostagent/core/path/packet/addresses.h"
 
@@ -148,7 +149,7 @@ bool moved_scan_poll(struct moved_scan *s, const struct store *store, const char
 	if (s->phase == MOVED_SCAN_WAITING) {
 		s->phase = MOVED_SCAN_RUNNING;
 		s->began = now;
-		s->shard = s->record_at = s->entry_at = 0;
+		s->shard = s->record_at = s->entry_at = s->stick_at = 0;
 	}
 	if (s->phase == MOVED_SCAN_RUNNING)
 		return true;
@@ -172,7 +173,7 @@ static bool has_all_flows(const struct agent *a, const struct scanned_dip *d)
 	return d->report.protocol != IP_PROTO_TCP || !losses_hide_moved_flows(a, dip, d->drain_s);
 }
 
-static void note_flow(const struct agent *a, struct moved_scan *s, const struct flow_tuple *t)
+static void mark_bucket(const struct agent *a, struct moved_scan *s, const struct flow_tuple *t)
 {
 	const struct endpoint_owners *o =
 		agent_config_lookup_owners(a->config, t->vip, t->vip_port, ip_protocol_of_endpoint(t->protocol));
@@ -186,6 +187,30 @@ static void note_flow(const struct agent *a, struct moved_scan *s, const struct 
 	const uint32_t bucket = hash_reduce(hash, d->report.buckets.n_buckets);
 	d->bits[bucket / 64] |= 1ull << bucket % 64;
 	d->is_begun &= o->history.is_by_client == d->report.buckets.is_by_client;
+}
+
+static bool has_affinity(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct endpoint_owners *o = chain_find_endpoint(a->config, t->vip, t->vip_port, t->protocol);
+	return o != nullptr && o->history.is_by_client;
+}
+
+// With affinity, a flow draws its client's flows of the VIP's other endpoints, too. So their histories need the DIP.
+static void note_flow(const struct agent *a, struct moved_scan *s, const struct flow_tuple *t)
+{
+	const struct scan_key first = make_key(t->vip, t->dip, 0, 0);
+	bool is_found;
+	mark_bucket(a, s, t);
+	for (uint32_t i = sorted_find(&first, s->dips, s->n_dips, sizeof *s->dips, compare_keys, &is_found);
+	     i < s->n_dips && memcmp(&s->dips[i].key, &first, offsetof(struct scan_key, endpoint)) == 0; i++) {
+		const struct owner_report *r = &s->dips[i].report;
+		if (!r->buckets.is_by_client || !has_affinity(a, t))
+			continue;
+		struct flow_tuple other = *t;
+		other.vip_port = be16_from(r->port);
+		other.protocol = r->protocol;
+		mark_bucket(a, s, &other);
+	}
 }
 
 // Returns true after the last record. A kernel-only flow can get an entry at any time, so the records come first.
@@ -205,6 +230,12 @@ static bool read_records(const struct agent *a, struct moved_scan *s)
 	return true;
 }
 
+// Returns how long something that has ended still counts.
+static uint64_t recent_s(const struct agent *a, const struct moved_scan *s)
+{
+	return MOVED_SCAN_ENDED_S + mono_elapsed_us(s->began, a->now) / 1'000'000;
+}
+
 // The last packets of a connection may still come. With affinity, its client may also have begun another one in an
 // entry that the scan has passed. A client's RST may be forged, so it ends nothing.
 static bool is_in_use(const struct agent *a, const struct moved_scan *s, const struct flow_entry *e)
@@ -212,8 +243,7 @@ static bool is_in_use(const struct agent *a, const struct moved_scan *s, const s
 	if (e->state == FLOW_FREE || !flow_entry_is_balanced(e) || flow_entry_is_passed(e))
 		return false;
 	const enum flow_state state = flow_entry_state(e);
-	const uint64_t recent_s = MOVED_SCAN_ENDED_S + mono_elapsed_us(s->began, a->now) / 1'000'000;
-	return !flow_state_is_over(state) || state == FLOW_RESET_IN || flow_entry_idle_s(&a->flows, e) <= recent_s;
+	return !flow_state_is_over(state) || state == FLOW_RESET_IN || flow_entry_idle_s(&a->flows, e) <= recent_s(a, s);
 }
 
 // Returns true after the last entry.
@@ -228,6 +258,26 @@ static bool read_entries(struct agent *a, struct moved_scan *s)
 		const struct flow_tuple tuple = chain_tuple_of(a, e);
 		note_flow(a, s, &tuple);
 		pinning_check_flow(a, e);
+	}
+	return true;
+}
+
+// Returns true after the last remembered client. A flow leaves one when it ends, so they come after the flows. One that
+// has expired during the scan may have begun a flow in an entry that the scan has passed.
+static bool read_sticks(struct agent *a, struct moved_scan *s)
+{
+	for (uint32_t n = 0; s->n_dips > 0 && s->stick_at < a->sticks.capacity; n++) {
+		if (n == MOVED_SCAN_ENTRIES)
+			return false;
+		struct stick_entry *e = &a->sticks.entries[s->stick_at++];
+		struct flow_tuple tuple;
+		if (e->timeout_s == 0)
+			continue;
+		const bool is_live = e->seen_s + e->timeout_s + recent_s(a, s) > a->flows.now_s;
+		if (is_live && persistence_read_tuple(a, e, &tuple) && persistence_find_owners(a, &tuple) != nullptr)
+			note_flow(a, s, &tuple);
+		else
+			e->timeout_s = 0;
 	}
 	return true;
 }
@@ -247,14 +297,14 @@ void moved_scan_slice(struct agent *a, void *scan)
 {
 	struct moved_scan *s = scan;
 	if (a->config != nullptr) {
-		for (uint32_t i = 0; s->record_at + s->entry_at == 0 && i < s->n_dips; i++)
+		for (uint32_t i = 0; s->record_at + s->entry_at + s->stick_at == 0 && i < s->n_dips; i++)
 			s->dips[i].is_begun = has_all_flows(a, &s->dips[i]);
-		if ((s->entry_at == 0 && !read_records(a, s)) || !read_entries(a, s))
+		if ((s->entry_at == 0 && !read_records(a, s)) || !read_entries(a, s) || !read_sticks(a, s))
 			return;
 		end_shard(a, s);
 	}
 	s->shard++;
-	s->record_at = s->entry_at = 0;
+	s->record_at = s->entry_at = s->stick_at = 0;
 }
 
 // ---- the reports ----

@@ -6,6 +6,7 @@
 // The plan lists the DIPs that are earlier owners. The wait lets the muxes learn of the generations that the plan
 // knows, after which no more flows begin at those owners. A DIP gets no report if some of its flows may be elsewhere or
 // lost.
+// A client that a DIP remembers counts like a flow. The scan also removes those that the DIP may no longer keep.
 // One more scan follows the last plan that had a DIP, and finds the flows that began too late for its report.
 // Cost: nothing without earlier owners. Otherwise a pass over the flows, and a bit for each bucket of a planned DIP.
 // Threads: the control thread, which lends the scan to a worker for each slice.
@@ -39,6 +40,7 @@ struct moved_scan {
 	uint32_t shard; // that is being read
 	uint32_t record_at; // the next place among its records
 	uint32_t entry_at;
+	uint32_t stick_at;
 };
 
 // Makes a new plan due soon. Call it whenever the workers get a new configuration.

@@ -1,13 +1,12 @@
 #include "hostagent/core/path/resolve/affinity.h"
 
+#include "hostagent/core/path/conntrack/persistence.h"
+
 #include "hostagent/core/path/packet/read_only.h"
 
 static bool has_affinity(const struct agent_config *c, const struct flow_entry *e)
 {
-	const uint8_t protocol = ip_protocol_of_endpoint(flow_entry_protocol(e));
-	const struct endpoint_owners *o = agent_config_lookup_owners(c, e->vip, e->vip_port, protocol);
-	if (o == nullptr)
-		o = agent_config_find_present(c, e->vip, e->vip_port, protocol);
+	const struct endpoint_owners *o = chain_find_endpoint(c, e->vip, e->vip_port, flow_entry_protocol(e));
 	return o != nullptr && o->history.is_by_client;
 }
 
@@ -19,6 +18,16 @@ static bool keeps_port(const struct agent_config *c, const struct chain_flow *f)
 	return ip_protocol_is_any(f->protocol) || agent_config_first_port(c, f->vip, second, f->protocol) == first;
 }
 
+// Returns true if the tuple's client has ended a connection at its DIP within the timeout.
+static bool is_remembered(const struct agent *a, const struct flow_tuple *tuple, uint32_t timeout_s)
+{
+	if (timeout_s == 0 || !persistence_is_on(a))
+		return false;
+	const struct stick_key key = persistence_key(a, tuple);
+	const struct stick_entry *e = stick_table_lookup(&a->sticks, &key, a->flows.now_s);
+	return e != nullptr && a->flows.now_s - e->seen_s < timeout_s;
+}
+
 bool affinity_keeps_client(const struct agent *a, const struct decision *d, const struct chain_flow *f,
                            const struct endpoint_owners *owners, struct addr_ref dip, be16 *ret_dip_port)
 {
@@ -28,7 +37,7 @@ bool affinity_keeps_client(const struct agent *a, const struct decision *d, cons
 	if (!is_keeper && (f->protocol != IP_PROTO_UDP || !is_listed))
 		return false;
 	const bool takes_any = is_keeper && (is_listed || keeps_port(a->config, f));
-	struct client_search search = {};
+	struct client_search search = { .idle_s = is_keeper && is_listed ? owners->affinity_timeout_s : 0 };
 	for (const struct flow_entry *e; (e = client_flows_next(&a->flows, &tuple, &search)) != nullptr;) {
 		if (decision_spares(d, e) == nullptr)
 			continue;
@@ -38,7 +47,8 @@ bool affinity_keeps_client(const struct agent *a, const struct decision *d, cons
 			return true;
 		}
 	}
-	return false;
+	*ret_dip_port = f->vip_port;
+	return is_remembered(a, &tuple, search.idle_s);
 }
 
 // Whom a SYN asks: the present owner of its client, and the earlier ones that are keepers.

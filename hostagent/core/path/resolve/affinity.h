@@ -1,4 +1,5 @@
-// Client affinity in the chain: a new flow begins at the latest owner at which its client has an open one.
+// Client affinity in the chain: a new flow begins at the latest owner at which its client has an open one, or is
+// remembered (conntrack/persistence.h).
 #pragma once
 
 #include "hostagent/core/path/conntrack/owners.h"
@@ -20,9 +21,9 @@ static inline uint32_t chain_name_of(const struct agent *a, struct addr_ref dip)
 	return chain_name(addr_ref_is_ip6(dip) ? owners_word(agent_addr6(a, dip)) : dip.value);
 }
 
-// Returns true if the client has an open flow at the DIP that draws the new flow there. A DIP that is no keeper keeps
-// only UDP to the same port, which is most likely the same connection. *ret_dip_port is the port to use at a DIP that
-// the endpoint no longer lists.
+// Returns true if the client has an open flow at the DIP that draws the new flow there, or if the DIP is a listed
+// keeper that remembers the client. A DIP that is no keeper keeps only UDP to the same port, which is most likely the
+// same connection. *ret_dip_port is the port to use at a DIP that the endpoint no longer lists.
 bool affinity_keeps_client(const struct agent *a, const struct decision *d, const struct chain_flow *f,
                            const struct endpoint_owners *owners, struct addr_ref dip, be16 *ret_dip_port);
 

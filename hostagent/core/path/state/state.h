@@ -14,6 +14,7 @@
 #include "hostagent/core/flows/dip_flows.h"
 #include "hostagent/core/flows/direct_table.h"
 #include "hostagent/core/flows/flow_table.h"
+#include "hostagent/core/flows/stick_table.h"
 #include "hostagent/core/path/state/fastpath_table.h"
 #include "hostagent/core/path/state/gateway.h"
 #include "hostagent/core/path/state/housekeeping.h"
@@ -120,6 +121,7 @@ struct agent {
 	struct failover failover;
 	struct heard_notices notices;
 	struct self_source self_source;
+	struct stick_table sticks; // borrowed (conntrack/persistence.h)
 	bool has_outside_remotes[AGENT_PORTS_MAX][2]; // by family: `direct` has had a remote beyond `snat.never`
 	struct direct_table direct;
 	struct silent_candidates silent_candidates;

@@ -1,5 +1,7 @@
 // Client affinity while DIPs change: new flows of a client go to the VM at which it has an open one. Two hosts, both families.
 #include "common/base/memory.h"
+#include "hostagent/core/path/explain/connection_scan.h"
+#include "hostagent/core/path/explain/moved_scan.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"
@@ -16,6 +18,7 @@ static const char *const dips[] = { "10.1.1.11", "10.1.1.12", "10.1.2.11" };
 static struct agent_fixture hosts[2];
 static bool is_ip6;
 static bool is_data_as_is;
+static uint32_t timeout_s;
 static char present;
 static struct parsed got; // by the VM
 
@@ -35,6 +38,7 @@ static void add_endpoint(struct vip_config *vip, uint16_t port, const char *list
 	struct endpoint *e = test_add_endpoint(vip, port == MEDIA ? IP_PROTO_UDP : IP_PROTO_TCP, port,
 	                                       port == DATA ? DATA + 99 : 0, of(dips[0]), at_vm);
 	e->affinity = AFFINITY_CLIENT;
+	e->affinity_timeout_s = timeout_s;
 	e->as_is = port == DATA && is_data_as_is;
 	e->dips = memory_resize(e->dips, 3, sizeof *e->dips);
 	for (e->n_dips = 0; *listed != '\0'; listed++)
@@ -115,7 +119,7 @@ static void vm_sends(char vm, const char *client, uint8_t flags)
 		                          .src_port = be16_to(got.dst_port),
 		                          .dst_port = be16_to(got.src_port),
 		                          .src_mac = &host->config->ports[vm == 'B'].mac };
-	struct test_frame frame = test_tcp(&t, flags, NULL, 0);
+	struct test_frame frame = t.src_port == MEDIA ? test_udp(&t, NULL, 20) : test_tcp(&t, flags, NULL, 0);
 	ck_assert_int_eq(fixture_outbound(host, vm == 'B', &frame).verdict, AGENT_TO_UPLINK);
 }
 
@@ -147,6 +151,9 @@ static void run(void (*story)(void))
 			fixture_add_ip6(&hosts[i]);
 			fixture_change(&hosts[i], fixture_cluster());
 			hosts[i].agent.settings.mtu = 1600;
+			alignas(64) static struct stick_entry blocks[2][65];
+			if (timeout_s != 0)
+				hosts[i].agent.sticks = stick_table_attach(memset(blocks[i], 0, sizeof blocks[i]), 64, 1);
 		}
 		configure("A", "A", "A");
 		ck_assert_int_eq(connect_to(CLIENT, 1000, CONTROL), 'A');
@@ -326,9 +333,188 @@ START_TEST(a_flow_that_the_vm_began_keeps_its_client)
 }
 END_TEST
 
-SUITE_MAIN("kept clients", a_search_finds_flows_and_clients_at_merged_owners,
-           a_client_stays_wherever_its_vm_is_among_the_owners, a_removed_dip_keeps_clients_where_its_port_is_known,
-           a_removed_dip_gets_the_vip_as_it_did_when_it_was_listed,
+// ---- With a timeout ----
+
+constexpr uint32_t TIMEOUT_S = 900;
+
+static void run_with_timeout(void (*story)(void))
+{
+	timeout_s = TIMEOUT_S;
+	run(story);
+	timeout_s = 0;
+}
+
+// Returns the VM that a client's next connection would reach. That SYN leaves no memory.
+static char locate(const char *client)
+{
+	static uint16_t port = 30000;
+	return client_sends(client, port++, CONTROL, TCP_SYN);
+}
+
+static void log_out(void)
+{
+	vm_sends(client_sends(CLIENT, 1000, CONTROL, TCP_FIN | TCP_ACK), CLIENT, TCP_FIN | TCP_ACK);
+}
+
+static void wait_for_timeout(void)
+{
+	fixture_pass(&hosts[0], TIMEOUT_S); // the time counts from the connection's end
+	log_out();
+	vm_sends(client_sends(OTHER, 1000, CONTROL, TCP_SYN), OTHER, TCP_SYN | TCP_ACK);
+	ck_assert_int_eq(client_sends(OTHER, 1000, CONTROL, TCP_RST), 'A');
+	configure("AC", "AC", "AC");
+	ck_assert_int_eq(locate(OTHER), 'C');
+	fixture_pass(&hosts[0], TIMEOUT_S - 1);
+	ck_assert_uint_eq(hosts[0].agent.flows.n_flows, 0);
+	ck_assert_int_eq(transfer(CLIENT, 2000), 'A');
+	fixture_pass(&hosts[0], TIMEOUT_S - 1);
+	ck_assert_int_eq(locate(CLIENT), 'A');
+	fixture_pass(&hosts[0], 1);
+	ck_assert_int_eq(locate(CLIENT), 'C');
+}
+
+START_TEST(a_client_stays_for_the_timeout_after_each_connection_but_not_after_a_handshake)
+{
+	run_with_timeout(wait_for_timeout);
+}
+END_TEST
+
+static void pause_datagrams(void)
+{
+	vm_sends(client_sends(OTHER, 1000, MEDIA, 0), OTHER, 0);
+	configure("AC", "AC", "AC");
+	for (uint32_t s = 0; s < TIMEOUT_S; s += 100) {
+		ck_assert_int_eq(locate(OTHER), 'A');
+		fixture_pass(&hosts[0], 100);
+	}
+	ck_assert_int_eq(locate(OTHER), 'C');
+}
+
+START_TEST(a_udp_client_stays_for_the_timeout_before_and_after_its_flow_expires)
+{
+	run_with_timeout(pause_datagrams);
+}
+END_TEST
+
+// Returns the number of endpoints in whose history A has reported a bucket.
+static uint32_t scan_first_host(void)
+{
+	struct agent_fixture *f = &hosts[0];
+	struct moved_scan scan = {};
+	uint32_t n = 0;
+	*flow_table_losses(&f->agent.flows) = (struct flow_losses){};
+	memset(f->agent.losses, 0, sizeof f->agent.losses);
+	moved_scan_on_change(&scan, f->agent.now);
+	while (!moved_scan_poll(&scan, &f->store, f->host, f->handles, f->agent.now))
+		fixture_pass(f, 1);
+	while (scan.shard == 0)
+		moved_scan_slice(&f->agent, &scan);
+	struct owner_reports reports = moved_scan_finish(&scan, &f->store, f->agent.now);
+	ck_assert_uint_eq(reports.list.n, 3);
+	for (uint32_t i = 0; i < reports.list.n; i++)
+		n += reports.list.items[i].buckets.n;
+	owner_report_list_fini(&reports.list);
+	moved_scan_fini(&scan);
+	return n;
+}
+
+static void report_open_client(void)
+{
+	configure("AC", "aC", "AC");
+	ck_assert_uint_eq(scan_first_host(), 3);
+}
+
+static void report_remembered_client(void)
+{
+	log_out();
+	fixture_pass(&hosts[0], TIMEOUT_S / 2);
+	report_open_client();
+	fixture_pass(&hosts[0], TIMEOUT_S);
+	ck_assert_uint_eq(scan_first_host(), 0);
+}
+
+START_TEST(a_client_keeps_its_dip_in_the_histories_of_all_endpoints)
+{
+	run(report_open_client);
+	run_with_timeout(report_remembered_client);
+}
+END_TEST
+
+static void lose_keeper(void)
+{
+	log_out();
+	fixture_pass(&hosts[0], 10);
+	configure("C", "aC", "AC"); // A is removed
+	ck_assert_int_eq(locate(CLIENT), 'C');
+	configure("AC", "aC", "C"); // A is unhealthy, or an idle backup
+	ck_assert_int_eq(transfer(CLIENT, 2000), 'C');
+	ck_assert_uint_eq(scan_first_host(), 0);
+	configure("AC", "CA", "AC");
+	ck_assert_int_eq(locate(CLIENT), 'C');
+}
+
+START_TEST(only_a_listed_keeper_holds_a_client_and_does_not_take_it_back_later)
+{
+	run_with_timeout(lose_keeper);
+}
+END_TEST
+
+static void refuse(void)
+{
+	log_out();
+	vm_sends(locate(CLIENT), CLIENT, TCP_RST | TCP_ACK);
+	configure("AC", "AC", "AC");
+	ck_assert_int_eq(locate(CLIENT), 'A');
+	vm_sends('A', CLIENT, TCP_RST | TCP_ACK);
+	ck_assert_int_eq(locate(CLIENT), 'C');
+}
+
+START_TEST(a_drained_backend_forgets_a_client_that_it_refuses)
+{
+	run_with_timeout(refuse);
+}
+END_TEST
+
+// Returns the number of listed connections and clients.
+static uint32_t scan_connections(struct connections_request request)
+{
+	struct listed_connection items[4];
+	struct connection_scan s = { .request = request, .reply.items = items };
+	s.request.limit = 4;
+	while (!connection_scan_slice(&hosts[0].agent, &s))
+		continue;
+	return s.reply.n_items;
+}
+
+static void close_clients(void)
+{
+	struct grant_tenant all = { GRANT_ALL_TENANTS };
+	ck_assert_int_eq(transfer(OTHER, 2000), 'A');
+	ck_assert_int_eq(transfer(CLIENT, 2000), 'A');
+	fixture_pass(&hosts[0], 20);
+	ck_assert_uint_eq(scan_connections((struct connections_request){}), 3);
+	const struct connections_request of_tenant = { .is_restricted = true, .n_tenants = 1, .tenants = &all };
+	ck_assert_uint_eq(scan_connections(of_tenant), 1);
+	configure("AC", "AC", "AC");
+	(void)scan_connections((struct connections_request){ .action = CONNECTIONS_CLOSE, .remote.port = 1000 });
+	ck_assert(locate(CLIENT) == 'C' && locate(OTHER) == 'A');
+	(void)scan_connections((struct connections_request){ .action = CONNECTIONS_CLOSE });
+	ck_assert_int_eq(locate(OTHER), 'C');
+}
+
+START_TEST(an_operator_lists_remembered_clients_and_closes_them)
+{
+	run_with_timeout(close_clients);
+}
+END_TEST
+
+SUITE_MAIN("kept clients", a_client_stays_for_the_timeout_after_each_connection_but_not_after_a_handshake,
+           a_udp_client_stays_for_the_timeout_before_and_after_its_flow_expires,
+           a_client_keeps_its_dip_in_the_histories_of_all_endpoints,
+           only_a_listed_keeper_holds_a_client_and_does_not_take_it_back_later,
+           a_drained_backend_forgets_a_client_that_it_refuses, an_operator_lists_remembered_clients_and_closes_them,
+           a_search_finds_flows_and_clients_at_merged_owners, a_client_stays_wherever_its_vm_is_among_the_owners,
+           a_removed_dip_keeps_clients_where_its_port_is_known, a_removed_dip_gets_the_vip_as_it_did_when_it_was_listed,
            a_client_moves_without_a_keeper_or_an_open_connection,
            a_client_at_two_vms_keeps_its_flows_and_begins_new_ones_at_the_latest,
            a_silent_connection_is_found_among_many_and_after_a_restart,
