@@ -112,6 +112,15 @@ static void index_ports(struct kube_reader *r, struct kube_service *s)
 	qsort(s->sorted_ports, s->n_ports, sizeof(void *), kube_port_compare_pointed);
 }
 
+// The API server sets it for each Service with affinity, and allows at most a day.
+static uint32_t read_affinity_timeout_s(struct kube_reader *r, const json_t *spec)
+{
+	const json_t *config = kube_read(r, spec, "sessionAffinityConfig", JSON_OBJECT);
+	const json_t *of_client = kube_read(r, config, "clientIP", JSON_OBJECT);
+	const json_int_t timeout_s = json_integer_value(kube_read(r, of_client, "timeoutSeconds", JSON_INTEGER));
+	return timeout_s > 0 && timeout_s <= 24 * 3600 ? (uint32_t)timeout_s : 0;
+}
+
 static void read_spec(struct kube_reader *r, const json_t *spec, json_t *annotations, struct kube_service *s,
                       struct kube_problems *problems)
 {
@@ -125,6 +134,7 @@ static void read_spec(struct kube_reader *r, const json_t *spec, json_t *annotat
 	s->class = class[0] != '\0' ? kube_read_copy(r, class) : nullptr;
 	s->is_local = kube_read_is(r, spec, "externalTrafficPolicy", "Local");
 	s->has_affinity = kube_read_is(r, spec, "sessionAffinity", "ClientIP");
+	s->affinity_timeout_s = s->has_affinity ? read_affinity_timeout_s(r, spec) : 0;
 	s->health_port = kube_read_port(r, spec, "healthCheckNodePort");
 	s->ports = kube_read_ports(r, spec, &s->n_ports);
 	if (s->n_ports == 0)

@@ -67,6 +67,7 @@ struct kube_group {
 	const struct pool *const *pools; // those that the tenant may use, by name
 	uint32_t n_pools; // 0: they are unknown
 	bool awaits_finalize; // the site is below SCHEMA_OWNER_REPORTS
+	bool lacks_affinity_timeouts; // it is below SCHEMA_EXPLICIT, and an unchanged Service must not raise it
 	struct kube_pool_set full[KUBE_FAMILIES]; // those in which the managers have found no address for the group
 	const char *name; // of the VIPs
 	const struct vip_config *present[KUBE_FAMILIES]; // NULL: none. It may have another name

@@ -234,6 +234,7 @@ int kube_ports_add(struct kube_draft *d)
 		            is_starting ? NEW_PORT_SUFFIX : "");
 		e->as_is = wants_vip && !is_starting;
 		e->affinity = s->has_affinity ? AFFINITY_CLIENT : AFFINITY_NONE;
+		e->affinity_timeout_s = d->group->lacks_affinity_timeouts ? 0 : s->affinity_timeout_s;
 		e->probe = probe_of(d, c, e->as_is);
 		if (s->is_restricted && restrict_sources(d, c->member, count_room(d, c, n_free_rules), e) != 0)
 			return ERR_NO_MEMORY;

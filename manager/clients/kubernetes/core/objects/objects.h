@@ -95,6 +95,7 @@ struct kube_service {
 	bool prefers_dual_stack; // one of the two families is enough
 	bool is_local; // externalTrafficPolicy
 	bool has_affinity;
+	uint32_t affinity_timeout_s; // 0: none
 	uint16_t health_port; // healthCheckNodePort
 	uint32_t n_ports;
 	struct kube_port *ports;

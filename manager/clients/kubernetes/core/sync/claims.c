@@ -64,7 +64,8 @@ struct kube_group sync_pools(const struct kube_sync *s)
 	return (struct kube_group){ .config = s->config.mapping,
 		                        .pools = (const struct pool *const *)s->pools,
 		                        .n_pools = s->n_pools,
-		                        .awaits_finalize = s->awaits_finalize };
+		                        .awaits_finalize = s->awaits_finalize,
+		                        .lacks_affinity_timeouts = s->lacks_affinity_timeouts };
 }
 
 bool sync_is_related(const struct kube_sync *s, const struct sync_group *g, const struct kube_service *service)

@@ -129,6 +129,7 @@ static bool lacks_vip(const struct sync_group *g)
 void kube_sync_on_schema(struct kube_sync *s, uint32_t schema)
 {
 	s->awaits_finalize = schema < SCHEMA_OWNER_REPORTS;
+	s->lacks_affinity_timeouts = schema < SCHEMA_EXPLICIT;
 }
 
 void kube_sync_on_mux(struct kube_sync *s, const char *name)

@@ -152,7 +152,8 @@ struct kube_sync {
 	struct kube_sync_config config;
 	struct mono_time now;
 	bool is_leader;
-	bool awaits_finalize; // as in struct kube_group
+	bool awaits_finalize; // as in struct kube_group, like the next one
+	bool lacks_affinity_timeouts;
 	bool does_outage_concern_all;
 	bool is_broken; // an allocation failed
 	bool is_first_pass; // over the groups, after a list

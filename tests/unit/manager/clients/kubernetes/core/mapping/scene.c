@@ -124,6 +124,7 @@ static int map_once(const struct kube_node_set *nodes, bool is_reversed, struct 
 	struct kube_group g = { .config = &scene.config,
 		                    .nodes = nodes,
 		                    .awaits_finalize = scene.awaits_finalize,
+		                    .lacks_affinity_timeouts = scene.lacks_affinity_timeouts,
 		                    .name = kube_vip_name(scene.config.cluster, scene.services[0], name),
 		                    .present = { scene.mapped[0].vip, scene.mapped[1].vip },
 		                    .members = members,

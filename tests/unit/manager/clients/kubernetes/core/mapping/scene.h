@@ -17,6 +17,7 @@
 struct scene {
 	struct kube_mapping_config config;
 	bool awaits_finalize;
+	bool lacks_affinity_timeouts;
 	uint32_t n_nodes; // from 1
 	struct scene_node {
 		enum kube_node_rank rank;

@@ -39,6 +39,18 @@ START_TEST(tcp_keeps_the_longest_drain_time_until_an_upgrade_is_finalized)
 }
 END_TEST
 
+START_TEST(the_timeout_of_session_affinity_is_passed_on_once_the_site_supports_it)
+{
+	const char *spec = "'sessionAffinity':'ClientIP','sessionAffinityConfig':{'clientIP':{'timeoutSeconds':10800}},'"
+	                   "ports':[{'port':80}]";
+	scene_begin(2);
+	ck_assert_uint_eq(map_service("", spec)->endpoints->affinity_timeout_s, 10800);
+	scene.lacks_affinity_timeouts = true;
+	ck_assert_uint_eq(scene_map()->endpoints->affinity_timeout_s, 0);
+	scene.lacks_affinity_timeouts = false;
+}
+END_TEST
+
 START_TEST(only_a_clear_request_places_or_moves_a_vip)
 {
 	static const struct {
@@ -317,9 +329,10 @@ START_TEST(a_service_learns_that_its_namespace_has_no_egress)
 END_TEST
 
 SUITE_MAIN("kubernetes-mapping", tcp_and_udp_share_a_port_and_sctp_is_refused,
-           tcp_keeps_the_longest_drain_time_until_an_upgrade_is_finalized, only_a_clear_request_places_or_moves_a_vip,
-           dual_stack_takes_the_families_that_pool_and_nodes_have, source_ranges_fail_closed,
-           ports_and_ranges_are_served_up_to_their_limits, a_typo_keeps_the_setting_in_force,
+           tcp_keeps_the_longest_drain_time_until_an_upgrade_is_finalized,
+           the_timeout_of_session_affinity_is_passed_on_once_the_site_supports_it,
+           only_a_clear_request_places_or_moves_a_vip, dual_stack_takes_the_families_that_pool_and_nodes_have,
+           source_ranges_fail_closed, ports_and_ranges_are_served_up_to_their_limits, a_typo_keeps_the_setting_in_force,
            an_operators_settings_stay, proxy_mode_needs_node_ports, the_older_service_wins_a_shared_address,
            a_service_says_which_limit_it_has_instead_of_an_unclear_one, the_fallback_only_follows_the_pods,
            a_lack_of_memory_gives_no_partial_document, only_the_namespace_of_a_key_limits_its_address,
