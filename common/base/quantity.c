@@ -94,7 +94,7 @@ enum unit quantity_unit_of(const char *name)
 		const char *last_words;
 		enum unit unit;
 	} rows[] = {
-		{ "s seconds wait ttl rest ", UNIT_SECONDS },
+		{ "s seconds wait timeout ttl rest ", UNIT_SECONDS },
 		{ "as ", UNIT_AS },
 		{ "ms ", UNIT_MS },
 		{ "days ", UNIT_DAYS },

@@ -134,6 +134,16 @@ class Vips(ApiTest):
         self.assertEqual((foreign["connections"], foreign["left_out"], foreign["hosts_answered"]), ([], 0, 0))
         self.assertEqual(self.viewer.get("/v1/connections", client="10.1.1", expect=400)["field"], "client")
 
+    def test_only_operators_and_the_tenant_close_connections(self):
+        self.publish({**document(self.vip, endpoint(["vm1-1", "vm2-1"])), "name": "closed"})
+        path = "/v1/connections/close"
+        self.assertEqual(self.tenant().request("POST", path, {"vip": "closed:81"})["hosts_answered"], 2)
+        self.assertTrue(self.operator.request("POST", f"{path}?dry_run", {"all": True})["dry_run"])
+        self.assertEqual(self.operator.request("POST", path, {}, expect=400)["field"], "all")
+        self.assertEqual(self.operator.request("POST", path, {"vip": self.vip, "client": None}, expect=400)["field"], "client")
+        self.viewer.request("POST", path, {"vip": self.vip}, expect=403)
+        self.tenant("bank").request("POST", path, {"vip": self.vip}, expect=404)
+
     def test_only_operators_change_pools_and_quotas(self):
         path, pool = "/v1/pools/reads", {"addresses": [self.vip], "tenants": ["test", "other"], "rest_s": 60}
         self.addCleanup(self.operator.delete, path, expect=(200, 404))

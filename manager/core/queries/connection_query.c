@@ -210,10 +210,15 @@ void connection_query_merge(struct connection_query *q, const struct sight *sigh
 		connection_query_note_missing(q, sight, host, from->failure);
 		return;
 	}
+	if (from->action != q->request.action) {
+		connection_query_note_missing(q, sight, host, "its agent is too old to close connections");
+		return;
+	}
 	const char *shown_host = from->n_items > 0 && may_name(sight, host) ? host : "";
 	to->n_answered++;
 	to->n_unanswered--;
 	to->n_left_out += from->n_left_out;
+	to->n_closed += from->n_closed;
 	to->n_kernel_only += from->n_kernel_only;
 	for (uint32_t i = 0; i < from->n_items; i++) {
 		if (!may_show(sight, host, &from->items[i]))

@@ -89,14 +89,24 @@ bool audit_service_refusal(struct server *s, const char *who, const char *from, 
 	return true;
 }
 
-void audit_service_peer_refusal(const struct peer *p, const char *object, const struct error *err)
+static void note_for_peer(const struct peer *p, enum audit_series_kind series, const char *what, const char *object,
+                          const char *text)
 {
 	char share[AUDIT_SHARE_BYTES];
-	struct server *s = p->server;
 	const struct audit_author author = { server_clock_ms(), p->author, conn_peer(p->conn),
-		                                 share_of(s, p->author, share), &p->caller };
-	if (may_note_refusal(s, p->author))
-		audit_add(s->audit->record, AUDIT_ACCESS, &author, "refused", object, err->text);
+		                                 share_of(p->server, p->author, share), &p->caller };
+	audit_add(p->server->audit->record, series, &author, what, object, text);
+}
+
+void audit_service_peer_note(const struct peer *p, const char *what, const char *object, const char *text)
+{
+	note_for_peer(p, AUDIT_RECORD, what, object, text);
+}
+
+void audit_service_peer_refusal(const struct peer *p, const char *object, const struct error *err)
+{
+	if (may_note_refusal(p->server, p->author))
+		note_for_peer(p, AUDIT_ACCESS, "refused", object, err->text);
 }
 
 static void note_left_out(struct server *s, const char *share, uint64_t *n_left_out)

@@ -9,6 +9,8 @@ void audit_service_on_command(const struct authored_command *done, void *user);
 // Adds one line with the present time to a series of the audit record.
 void audit_service_note(struct server *s, enum audit_series_kind series, const char *who, const char *from,
                         const char *what, const char *object, const char *text);
+// Adds a peer's request to the audit record, with its caller.
+void audit_service_peer_note(const struct peer *p, const char *what, const char *object, const char *text);
 
 // Adds a refusal to the audit record. Returns false if there are too many refusals, so that this one is only counted.
 bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,

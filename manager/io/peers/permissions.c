@@ -65,10 +65,11 @@ static int check_verbs(const struct grant *g, const struct message *m, struct er
 	const uint32_t needed = message_rules_of(m->type)->verbs;
 	const bool asks_own_grant = m->type == MESSAGE_STATE_REQUEST && m->state_request.query.kind == OBJECT_GRANT;
 	const bool needs_read = m->is_for_reading && !asks_own_grant;
-	if (needed == 0 || (g->verbs & (needs_read ? GRANT_READ : needed)) != 0)
+	const bool needs_drain = needed == GRANT_DRAIN;
+	if (needed == 0 || (g->verbs & (needs_read && !needs_drain ? GRANT_READ : needed)) != 0)
 		return 0;
-	return error_set(err, ERR_DENIED, "the grant of %s does not have the verb \"read\"",
-	                 identity_format(&g->who, text));
+	return error_set(err, ERR_DENIED, "the grant of %s does not have the verb \"%s\"", identity_format(&g->who, text),
+	                 needs_drain ? "drain" : "read");
 }
 
 // The parts of a transaction take room that all share, so those are for operators, too.
@@ -121,6 +122,7 @@ static bool is_for_tokens(const struct message *m)
 	case MESSAGE_STATE_REQUEST: return object_type_of(m->state_request.query.kind)->handling.bearers != BEARERS_BARRED;
 	case MESSAGE_ACCESS_REQUEST:
 	case MESSAGE_AUDIT_REQUEST:
+	case MESSAGE_CLOSE_REQUEST:
 	case MESSAGE_CLUSTER_REQUEST:
 	case MESSAGE_CONNECTIONS_REQUEST:
 	case MESSAGE_EVENTS_REQUEST:

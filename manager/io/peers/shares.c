@@ -266,7 +266,7 @@ static void release_peer(struct peer *p)
 enum share_slot shares_slot_of(const struct message *m)
 {
 	if (m->type == MESSAGE_NODES_REQUEST || m->type == MESSAGE_EXPLAIN_REQUEST ||
-	    m->type == MESSAGE_CONNECTIONS_REQUEST)
+	    m->type == MESSAGE_CONNECTIONS_REQUEST || m->type == MESSAGE_CLOSE_REQUEST)
 		return SLOT_STATUS;
 	if (m->type == MESSAGE_WAIT_REQUEST)
 		return SLOT_WAIT;

@@ -254,6 +254,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_CAPTURE_REPLY] = { TO_NODES, .is_report = true, .take_of_node = capture_service_on_reply },
 		[MESSAGE_CONNECTIONS_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
 		                                  .take = connections_service_on_request },
+		[MESSAGE_CLOSE_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .verbs = GRANT_DRAIN,
+		                            .needs_leader = true, .is_query = true, .take = connections_service_on_request },
 		[MESSAGE_CONNECTIONS_REPLY] = { TO(IDENTITY_AGENT), .is_report = true,
 		                                .take_of_node = connections_service_on_reply },
 		[MESSAGE_RENEW_REQUEST] = { TO_NODES, .is_report = true, .is_for_expired = true, .take = on_renew_request },

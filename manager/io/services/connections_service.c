@@ -2,7 +2,9 @@
 
 #include "common/base/reason.h"
 #include "common/base/scope.h"
+#include "common/model/value_text.h"
 #include "manager/core/queries/connection_query.h"
+#include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
@@ -88,17 +90,56 @@ static struct listing *open_listing(struct peer *p, const struct message *m, str
 	return l;
 }
 
+constexpr size_t FILTER_TEXT_BYTES = IP_PREFIX_TEXT_BYTES + sizeof " port 65535";
+
+static const char *format_filter(const struct end_filter *f, char buf[FILTER_TEXT_BYTES])
+{
+	const char *addrs = f->addrs.is_set ? IP_PREFIX_TEXT(&f->addrs.prefix) : "any";
+	if (f->port == 0)
+		text_copy(buf, FILTER_TEXT_BYTES, addrs);
+	else
+		text_format(buf, FILTER_TEXT_BYTES, "%s port %u", addrs, f->port);
+	return buf;
+}
+
+// The record comes first, since the requester may be gone when the hosts have answered.
+static void audit_closing(const struct peer *p, const struct connections_request *r)
+{
+	static const char *const directions[] = { "any", "inbound", "outbound" };
+	char ends[3][FILTER_TEXT_BYTES];
+	char protocol[8] = "any";
+	char text[sizeof ends + 80];
+	if (r->protocol != 0)
+		text_format(protocol, sizeof protocol, "%u", r->protocol);
+	text_format(text, sizeof text, "vip %s, dip %s, client %s, protocol %s, direction %s",
+	            format_filter(&r->vip, ends[0]), format_filter(&r->dip, ends[1]), format_filter(&r->remote, ends[2]),
+	            protocol, directions[r->direction]);
+	const struct end_filter *subject = r->vip.addrs.is_set ? &r->vip : &r->dip;
+	audit_service_peer_note(p, "connections-closed",
+	                        subject->addrs.is_set ? IP_ADDR_TEXT(&subject->addrs.prefix.addr) : "cluster", text);
+}
+
 void connections_service_on_request(struct peer *p, struct message *m)
 {
 	struct error err = {};
 	struct listing *l = nullptr;
 	uint32_t n_running;
+	struct connections_request *r = &m->connections_request;
+	// The message's type has decided the rights, so it also limits the action.
+	if (m->type == MESSAGE_CONNECTIONS_REQUEST)
+		r->action = CONNECTIONS_LIST;
+	else if (r->action == CONNECTIONS_LIST)
+		r->action = CONNECTIONS_COUNT_OPEN;
+	if (r->action != CONNECTIONS_LIST)
+		r->limit = 0;
 	(void)scatter_of_kind(p->server, &listings, &n_running);
 	if (n_running >= SERVER_QUERIES_MAX)
 		error_because(&err, REASON_BUSY, "%u lists of connections are being made, which is the limit; try again",
 		              n_running);
 	else
 		l = open_listing(p, m, &err);
+	if (l != nullptr && r->action == CONNECTIONS_CLOSE)
+		audit_closing(p, r);
 	if (l != nullptr)
 		ask_next_hosts(&l->scatter);
 	else

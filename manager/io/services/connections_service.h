@@ -1,4 +1,4 @@
-// Forwards a request for connections to the hosts that may have some, and answers with one merged list.
+// Forwards a request for connections to the hosts that may have some, and answers with one merged list or count.
 #pragma once
 
 #include "manager/io/service.h"

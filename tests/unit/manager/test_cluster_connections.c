@@ -1,4 +1,4 @@
-// `connection list`, from the real anantactl over a real manager to hosts whose replies are the test's.
+// `connection list` and `close`, from the real anantactl over a real manager to hosts whose replies are the test's.
 #include "tests/support/suite.h"
 
 #include <string.h>
@@ -14,9 +14,10 @@
 #define VIP "203.0.113.10"
 #define BANK_VIP "203.0.113.40"
 #define LIST "ctl connection list "
+#define CLOSE "ctl connection close "
 #define AS_SHOP "ANANTA_TLS=$DIR/shop " LIST
 
-enum behaviour { ANSWERS, IS_SILENT, HANGS_UP };
+enum behaviour { ANSWERS, IS_SILENT, HANGS_UP, ONLY_LISTS };
 
 // Host N has the DIP 10.1.N.11.
 static struct host {
@@ -44,6 +45,10 @@ static void answer(struct host *h)
 		items[i].remote.port = items[i].remote_at_vm.port = (uint16_t)(4000 + i);
 	}
 	m.connections.n_left_out = h->n_connections - m.connections.n_items;
+	if (h->request.action != CONNECTIONS_LIST && h->behaviour != ONLY_LISTS)
+		m.connections = (struct connections_reply){ .id = h->request.id,
+			                                        .n_closed = h->n_connections,
+			                                        .action = h->request.action };
 	ck_assert_int_eq(conn_send(h->conn, &m), 0);
 }
 
@@ -62,7 +67,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	h->n_requests++;
 	h->request = m->connections_request;
 	(void)text_copy(h->tenant, NAME_BYTES, h->request.n_tenants > 0 ? h->request.tenants[0].name : "");
-	if (h->behaviour == ANSWERS)
+	if (h->behaviour == ANSWERS || h->behaviour == ONLY_LISTS)
 		answer(h);
 	if (h->behaviour == HANGS_UP)
 		conn_close(c);
@@ -248,6 +253,51 @@ START_TEST(bad_input_gets_a_clear_error)
 	end();
 }
 
-SUITE_MAIN("cluster connections", the_list_has_the_connections_of_the_hosts_that_match_up_to_its_limit,
+START_TEST(closing_needs_an_address_or_all_and_is_audited)
+{
+	begin();
+	expect(CLOSE, 2, "--all");
+	expect(CLOSE "--protocol tcp", 2, "--all");
+	expect(CLOSE "--vip " VIP " --dip ''", 2, "--dip");
+	expect(CLOSE "--vip " VIP " --all", 2, "cannot be combined");
+	ck_assert_uint_eq(hosts[1].n_requests, 0);
+	expect(CLOSE "--all --dry-run", 4, "would close 3 connections");
+	ck_assert_int_eq(hosts[1].request.action, CONNECTIONS_COUNT_OPEN);
+	expect(CLOSE "--vip " VIP ":80 --client 198.51.100.0/24", 0, "closed 2 connections");
+	ck_assert(hosts[1].request.action == CONNECTIONS_CLOSE && hosts[3].request.action == CONNECTIONS_COUNT_OPEN);
+	expect("ctl audit | grep -c connections-closed", 0, "1\n");
+	expect("ctl audit", 0, "vip " VIP "/32 port 80, dip any, client 198.51.100.0/24");
+	hosts[2].behaviour = ONLY_LISTS;
+	expect(CLOSE "--all", 3, "of host2 may still be open: its agent is too old");
+	end();
+}
+END_TEST
+
+START_TEST(a_tenant_closes_the_connections_of_its_vips_with_the_verb_drain)
+{
+	begin();
+	expect("ANANTA_TLS=$DIR/shop " CLOSE "--all", 0, "closed 2 connections");
+	ck_assert(hosts[1].request.is_restricted && hosts[3].n_requests == 0);
+	expect("ANANTA_TLS=$DIR/shop " CLOSE "--vip " BANK_VIP, 1, "is not configured");
+	expect("ctl grant set tenant/shop --verbs read", 0, "set");
+	expect("ANANTA_TLS=$DIR/shop " CLOSE "--all", 1, "the verb \"drain\"");
+	ck_assert_uint_eq(hosts[1].n_requests, 1);
+	end();
+}
+END_TEST
+
+START_TEST(a_drain_closes_what_is_left_after_its_wait)
+{
+	begin();
+	expect("ctl dip drain 10.1.1.11 --close", 2, "--close needs --wait");
+	expect("ctl dip drain 10.1.1.11 --wait=1 --close", 0, "closed 1 connection\n");
+	ck_assert(hosts[1].request.direction == CONNECTION_INBOUND && hosts[2].n_requests == 0);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("cluster connections", closing_needs_an_address_or_all_and_is_audited,
+           a_tenant_closes_the_connections_of_its_vips_with_the_verb_drain, a_drain_closes_what_is_left_after_its_wait,
+           the_list_has_the_connections_of_the_hosts_that_match_up_to_its_limit,
            hosts_that_are_silent_or_away_are_named, only_so_many_hosts_are_asked_at_once,
            a_tenant_learns_nothing_of_another_one, bad_input_gets_a_clear_error)

@@ -1,4 +1,5 @@
-// Lists the connections that the hosts track.
+// Lists and closes the connections that the hosts track.
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/scope.h"
@@ -99,17 +100,23 @@ static json_t *make_connection(const struct listed_connection *c)
 		c->state, "idle_s", (json_int_t)c->idle_s, "host", c->host[0] != '\0' ? c->host : nullptr);
 }
 
+static json_t *make_missing(const struct connections_reply *r)
+{
+	json_t *missing = json_array();
+	for (const struct missing_host *h = r->missing; h != nullptr && h < r->missing + r->n_missing; h++)
+		json_array_append_new(missing, json_pack("{s:s, s:s}", "host", h->name, "reason", h->reason));
+	return missing;
+}
+
 static json_t *make_list(const struct connections_reply *r)
 {
 	json_t *connections = json_array();
-	json_t *missing = json_array();
 	for (uint32_t i = 0; i < r->n_items; i++)
 		json_array_append_new(connections, make_connection(&r->items[i]));
-	for (const struct missing_host *h = r->missing; h != nullptr && h < r->missing + r->n_missing; h++)
-		json_array_append_new(missing, json_pack("{s:s, s:s}", "host", h->name, "reason", h->reason));
 	return json_pack("{s:o, s:I, s:I, s:I, s:I, s:o}", "connections", connections, "left_out",
 	                 (json_int_t)r->n_left_out, "kernel_only", (json_int_t)r->n_kernel_only, "hosts_answered",
-	                 (json_int_t)r->n_answered, "hosts_missing", (json_int_t)r->n_unanswered, "missing", missing);
+	                 (json_int_t)r->n_answered, "hosts_missing", (json_int_t)r->n_unanswered, "missing",
+	                 make_missing(r));
 }
 
 static int list_connections(struct api_call *call, json_t *args, json_t **ret_result)
@@ -123,13 +130,42 @@ static int list_connections(struct api_call *call, json_t *args, json_t **ret_re
 	return 0;
 }
 
+static int close_connections(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct message request = { .type = MESSAGE_CLOSE_REQUEST };
+	struct connections_request *r = &request.connections_request;
+	struct message reply;
+	const bool is_dry_run = json_get_flag(args, "dry_run");
+	// A script's unset variable must not widen the filter.
+	static const char *const filters[] = { "vip", "dip", "client", "protocol", "direction" };
+	for (size_t i = 0; i < countof(filters); i++)
+		if (json_is_null(json_object_get(args, filters[i])))
+			return api_refuse(call, "%s: must not be null; leave it out to match any", filters[i]);
+	TRY(read_request(call, args, r));
+	const bool has_address = r->vip.addrs.is_set || r->dip.addrs.is_set || r->remote.addrs.is_set;
+	if (!has_address && !json_get_flag(args, "all"))
+		return api_refuse(call, "all: is needed to close connections without naming a VIP, a backend or a client");
+	if (has_address && json_get_flag(args, "all"))
+		return api_refuse(call, "all: cannot be combined with a VIP, a backend or a client");
+	r->action = is_dry_run ? CONNECTIONS_COUNT_OPEN : CONNECTIONS_CLOSE;
+	TRY(client_request(call->client, &request, MESSAGE_CONNECTIONS_REPLY, &reply, &call->err));
+	const struct connections_reply *done = &reply.connections;
+	*ret_result = json_pack("{s:s, s:o*, s:I, s:I, s:I, s:o}", "result", done->n_closed > 0 ? "closed" : "unchanged",
+	                        "dry_run", is_dry_run ? json_true() : nullptr, "closed", (json_int_t)done->n_closed,
+	                        "hosts_answered", (json_int_t)done->n_answered, "hosts_missing",
+	                        (json_int_t)done->n_unanswered, "missing", make_missing(done));
+	message_fini(&reply);
+	return 0;
+}
+
 static const struct shape shapes[] = {
 	{ "Connection",
 	  "{protocol: string, direction: 'inbound'|'outbound', "
 	  "remote: address (the client, or the server of an outbound connection), remote_port: integer, "
 	  "vip: address (or the host's outside address), vip_port: integer, dip: address, dip_port: integer, "
 	  "remote_at_vm: address (the remote as the backend sees it), remote_port_at_vm: integer, "
-	  "as_is: boolean (the backend sees the VIP in place of its DIP), state: string, idle_s: integer, "
+	  "as_is: boolean (the backend sees the VIP in place of its DIP), state: string (`remembered`: a client that "
+	  "affinity keeps), idle_s: integer, "
 	  "host: string|null}",
 	  "A connection through a VIP." },
 	{ "ConnectionList",
@@ -138,20 +174,34 @@ static const struct shape shapes[] = {
 	  "hosts_answered: integer, hosts_missing: integer (hosts whose connections are neither listed nor counted), "
 	  "missing: [{host: string, reason: string}] (up to 32 of them)}",
 	  "The connections that match, in the order of VIPs and DIPs." },
+	{ "ClosedConnections",
+	  "{result: 'closed'|'unchanged', dry_run?: boolean, closed: integer, hosts_answered: integer, "
+	  "hosts_missing: integer (hosts that may have kept their connections), "
+	  "missing: [{host: string, reason: string}] (up to 32 of them)}",
+	  "The number of connections that were closed, or would be." },
 	{ 0 },
 };
+
+#define ARGS_FILTER(place)                                                            \
+	ARG("vip", ARG_TEXT, place, "A VIP's address or name, with or without :PORT."),   \
+		ARG("dip", ARG_TEXT, place, "A backend: ADDRESS, ADDRESS:PORT or a prefix."), \
+		ARG("client", ARG_TEXT, place, "The remote end, in the same form."),          \
+		ARG("protocol", ARG_TEXT, place, "tcp, udp, icmp, icmp6 or a number."),       \
+		ARG("direction", ARG_WORD, place, "Only this direction.", .shape = "'inbound'|'outbound'")
 
 static const struct operation operations[] = {
 	{ "connection.list", "GET", "/v1/connections", "List connections",
 	  "Asks the hosts for their inbound and SNAT connections. A tenant gets those of its VIPs.",
-	  ARGUMENTS(ARG("vip", ARG_TEXT, IN_QUERY, "A VIP's address or name, with or without :PORT."),
-	            ARG("dip", ARG_TEXT, IN_QUERY, "A backend: ADDRESS, ADDRESS:PORT or a prefix."),
-	            ARG("client", ARG_TEXT, IN_QUERY, "The remote end, in the same form."),
-	            ARG("protocol", ARG_TEXT, IN_QUERY, "tcp, udp, icmp, icmp6 or a number."),
-	            ARG("direction", ARG_WORD, IN_QUERY, "Only this direction.", .shape = "'inbound'|'outbound'"),
+	  ARGUMENTS(ARGS_FILTER(IN_QUERY),
 	            ARG("limit", ARG_NUMBER, IN_QUERY, "The largest number of connections. The default is 100.", .least = 1,
 	                .most = CONNECTIONS_MAX)),
 	  .result = "ConnectionList", .run = list_connections },
+	{ "connection.close", "POST", "/v1/connections/close", "Close connections",
+	  "Both ends of a TCP connection get a reset, and other flows are removed. The backends forget these clients' "
+	  "affinity. A tenant needs the verb `drain`.",
+	  ARGUMENTS(ARGS_FILTER(IN_BODY), ARG("all", ARG_FLAG, IN_BODY, "Needed without `vip`, `dip` and `client`."),
+	            ARG_DRY_RUN),
+	  .result = "ClosedConnections", .run = close_connections },
 	{ 0 },
 };
 

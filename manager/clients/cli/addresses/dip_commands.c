@@ -98,6 +98,7 @@ const struct command dip_commands[] = {
 	  .operation = "address.drain", .run = drain_dip, OPERANDS(OPERAND_DIP),
 	  OPTIONS(OPTION_VIP,
 	          OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no connection is left"),
+	          FLAG("--close", "when --wait ends, close the remaining connections, and forget the clients' affinity"),
 	          OPTION_DRY_RUN) },
 	{ "dip", "undrain", CHANGES, TOPIC_SERVERS, "send new connections to a drained backend again",
 	  "dip undrain 10.1.1.11", .operation = "address.undrain", .run = undrain_dip, OPERANDS(OPERAND_DIP),

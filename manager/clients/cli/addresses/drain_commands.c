@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "manager/clients/cli/addresses/node_call.h"
+#include "manager/clients/cli/connections/connection_list.h"
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/polling.h"
 
@@ -142,8 +143,22 @@ static const char *format_left(const json_t *drain, const char *unknown, char bu
 	return json_given(drain, "left") != nullptr ? buf : unknown;
 }
 
+// Closes the inbound connections of a drained DIP, and sets "closed" in `drain`.
+static enum status close_remaining(struct cli *cli, json_t *drain)
+{
+	json_auto_t *result = nullptr;
+	json_t *args = json_copy(drain);
+	node_keep_fields(args, "dip vip");
+	json_object_set_new(args, "direction", json_string("inbound"));
+	const enum status status = cli_call(cli, "connection.close", args, &result);
+	if (status != STATUS_DONE)
+		return status;
+	json_object_set(drain, "closed", json_object_get(result, "closed"));
+	return connection_close_report(cli, result);
+}
+
 // Polls the progress of a DIP's or a host's drain until it ends or --wait is over, and sets "end" and "left" in
-// `drain`. It succeeds only if no connection is left.
+// `drain`. It succeeds only if no connection is left, or --close has closed them.
 static enum status wait_for_connections(struct cli *cli, const char *operation, json_t *args, const char *target,
                                         json_t *drain)
 {
@@ -162,6 +177,8 @@ static enum status wait_for_connections(struct cli *cli, const char *operation, 
 		text_format(line, sizeof line, "connections left: %s", format_left(drain, "-", text));
 		print_if_new(cli, line, shown);
 	} while (has_end(drain, "timeout") && polling_pause(&polling));
+	if (options_has(cli->options, "--close"))
+		return close_remaining(cli, drain);
 	if (json_given(drain, "left") != nullptr && json_get_number(drain, "left") == 0 && !has_end(drain, "timeout"))
 		return STATUS_DONE;
 	text_format(line, sizeof line, "%u s", cli->options->wait_ms / 1000);
@@ -203,6 +220,10 @@ enum status drain_dip(struct cli *cli, const char *operand)
 {
 	const bool waits = options_has(cli->options, "--wait");
 	json_t *result = nullptr;
+	if (!waits && options_has(cli->options, "--close")) {
+		cli_complain("dip drain: --close needs --wait, which says how long the connections may go on");
+		return STATUS_USAGE;
+	}
 	enum status status = waits && options_has(cli->options, "--vip") ? check_can_wait(cli) : STATUS_DONE;
 	if (status != STATUS_DONE)
 		return status;

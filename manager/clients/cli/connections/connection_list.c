@@ -1,4 +1,6 @@
-// anantactl connection list: the connections that the hosts track.
+// anantactl connection list and close: the connections that the hosts track.
+#include "manager/clients/cli/connections/connection_list.h"
+
 #include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/shared_rows.h"
@@ -23,24 +25,29 @@ static void add_backend_view(struct table *t, const json_t *c)
 	table_add(t, text);
 }
 
-static void print_omissions(const json_t *result)
+// `fate` says what became of those hosts' connections.
+static void print_missing_hosts(const json_t *result, const char *fate)
 {
 	const json_t *missing = json_object_get(result, "missing");
+	const unsigned long long n_unnamed = json_get_number(result, "hosts_missing") - json_array_size(missing);
+	for (size_t i = 0; i < json_array_size(missing); i++)
+		cli_complain("warning: the connections of %s %s: %s", json_get_text(json_array_get(missing, i), "host"), fate,
+		             json_get_text(json_array_get(missing, i), "reason"));
+	if (n_unnamed > 0)
+		cli_complain("warning: the connections of %llu other host%s %s; --vip or --dip asks fewer hosts", n_unnamed,
+		             n_unnamed == 1 ? "" : "s", fate);
+}
+
+static void print_omissions(const json_t *result)
+{
 	const unsigned long long n_left_out = json_get_number(result, "left_out");
 	const unsigned long long n_kernel_only = json_get_number(result, "kernel_only");
-	const unsigned long long n_unnamed = json_get_number(result, "hosts_missing") - json_array_size(missing);
 	fflush(stdout);
 	if (n_left_out > 0)
 		cli_complain("%llu more left out; narrow the filter, or raise --limit", n_left_out);
 	if (n_kernel_only > 0)
 		cli_complain("%llu single UDP queries of any client are only in the kernel, and not listed", n_kernel_only);
-	for (size_t i = 0; i < json_array_size(missing); i++)
-		cli_complain("warning: the connections of %s are missing: %s",
-		             json_get_text(json_array_get(missing, i), "host"),
-		             json_get_text(json_array_get(missing, i), "reason"));
-	if (n_unnamed > 0)
-		cli_complain("warning: the connections of %llu other host%s are missing; --vip or --dip asks fewer hosts",
-		             n_unnamed, n_unnamed == 1 ? "" : "s");
+	print_missing_hosts(result, "are missing");
 }
 
 static void print_connections(const json_t *result)
@@ -66,20 +73,54 @@ static void print_connections(const json_t *result)
 	print_omissions(result);
 }
 
+enum status connection_close_report(const struct cli *cli, const json_t *result)
+{
+	const unsigned long long n = json_get_number(result, "closed");
+	if (!cli->options->is_json)
+		printf("%s %llu connection%s\n", cli->is_plan ? "would close" : "closed", n, n == 1 ? "" : "s");
+	fflush(stdout);
+	print_missing_hosts(result, cli->is_plan ? "are not counted" : "may still be open");
+	if (json_get_number(result, "hosts_missing") > 0)
+		return STATUS_UNREACHABLE;
+	return cli->is_plan && n > 0 ? STATUS_CHANGES : STATUS_DONE;
+}
+
+static enum status close_connections(struct cli *cli, const char *operand)
+{
+	struct api_call call;
+	json_auto_t *result = nullptr;
+	const enum status status = cli_try(cli, "connection.close", json_copy(cli->args), &call, &result);
+	if (status != STATUS_DONE)
+		return status;
+	if (call.err.code != 0)
+		return cli_report_argument(cli, &call.err);
+	if (cli->options->is_json)
+		cli_print_json(json_incref(result));
+	return connection_close_report(cli, result);
+}
+
 // clang-format off
+#define OPTIONS_FILTER(presence_) \
+	OPTION("--vip", "VIP[:PORT]", VALUE_VIP_PLACE, "only this VIP", .presence = (presence_), .completion = OFFER_VIP), \
+	OPTION("--dip", "ADDRESS", VALUE_CLIENT, "only this backend, with or without :PORT, or this prefix", \
+	       .presence = (presence_), .completion = OFFER_DIP), \
+	OPTION("--client", "ADDRESS", VALUE_CLIENT, "only this remote end, in the same form", .presence = (presence_)), \
+	OPTION("--protocol", "PROTOCOL", VALUE_TEXT, "only tcp, udp, icmp, icmp6 or this protocol number", \
+	       .words = WORDS_OF_PROTOCOLS), \
+	OPTION("--direction", "inbound|outbound", VALUE_TEXT, "only this direction")
+
 const struct command connection_list_commands[] = {
 	{ "connection", "list", READS, TOPIC_OBSERVE,
 	  "list inbound and SNAT connections, with their backend, state and idle time",
 	  "connection list --vip 203.0.113.10:80", .operation = "connection.list", .print = print_connections,
 	  .refuses_empty_values = true,
-	  OPTIONS(OPTION("--vip", "VIP[:PORT]", VALUE_VIP_PLACE, "only this VIP", .completion = OFFER_VIP),
-	          OPTION("--dip", "ADDRESS", VALUE_CLIENT, "only this backend, with or without :PORT, or this prefix",
-	                 .completion = OFFER_DIP),
-	          OPTION("--client", "ADDRESS", VALUE_CLIENT, "only this remote end, in the same form"),
-	          OPTION("--protocol", "PROTOCOL", VALUE_TEXT, "only tcp, udp, icmp, icmp6 or this protocol number",
-	                 .words = WORDS_OF_PROTOCOLS),
-	          OPTION("--direction", "inbound|outbound", VALUE_TEXT, "only this direction"),
+	  OPTIONS(OPTIONS_FILTER(OPTIONAL),
 	          OPTION("--limit", "N", VALUE_NUMBER, "the most to list: 100 by default, at most 1,000")) },
+	{ "connection", "close", CHANGES, TOPIC_OBSERVE, "close connections, with a reset to both ends",
+	  "connection close --dip 10.1.1.11", .operation = "connection.close", .run = close_connections,
+	  OPTIONS(OPTIONS_FILTER(ONE_OF),
+	          FLAG("--all", "close the connections of all VIPs, backends and clients", .presence = ONE_OF),
+	          OPTION_DRY_RUN) },
 	{ 0 },
 };
 // clang-format on

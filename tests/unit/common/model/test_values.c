@@ -120,11 +120,13 @@ START_TEST(a_name_gives_its_unit)
 		const char *name;
 		enum unit want;
 	} rows[] = {
-		{ "drain_s", UNIT_SECONDS },    { "--ttl", UNIT_SECONDS }, { "syn_per_s", UNIT_PER_SECOND },
-		{ "burst_ms", UNIT_MS },        { "max_days", UNIT_DAYS }, { "--egress-bps", UNIT_BITS_PER_SECOND },
-		{ "pps", UNIT_PER_SECOND },     { "--max-mb", UNIT_MIB },  { "max_flows", UNIT_COUNT },
-		{ "--max-vips", UNIT_COUNT },   { "port", UNIT_PLAIN },    { "as", UNIT_AS },
-		{ "--if-version", UNIT_PLAIN },
+		{ "drain_s", UNIT_SECONDS },      { "--ttl", UNIT_SECONDS },
+		{ "syn_per_s", UNIT_PER_SECOND }, { "burst_ms", UNIT_MS },
+		{ "max_days", UNIT_DAYS },        { "--egress-bps", UNIT_BITS_PER_SECOND },
+		{ "pps", UNIT_PER_SECOND },       { "--max-mb", UNIT_MIB },
+		{ "max_flows", UNIT_COUNT },      { "--max-vips", UNIT_COUNT },
+		{ "port", UNIT_PLAIN },           { "as", UNIT_AS },
+		{ "--if-version", UNIT_PLAIN },   { "--affinity-timeout", UNIT_SECONDS },
 	};
 	for (size_t i = 0; i < N(rows); i++)
 		ck_assert_msg(quantity_unit_of(rows[i].name) == rows[i].want, "%s", rows[i].name);

@@ -10,6 +10,7 @@ import { card, empty, facts, heading, loaded, state } from "../../widgets/parts.
 import { PAGE_ROWS, paged, table } from "../../widgets/table.js";
 import { conditionOf, vmRows } from "../backends/rows.js";
 import { link, namedLink } from "../links.js";
+import { closeButton } from "./closing.js";
 import { dipDrainButton } from "./drains.js";
 
 /** @import {Shapes} from "../../data/api.js" */
@@ -131,7 +132,7 @@ export function dipView(dip) {
   return () => [
     heading(address.data?.vm ?? dip, address.data && {
       text: [h("span", {}, `${address.data.dip} on`), link("host", address.data.host)],
-      actions: may("drain") && dipDrainButton([address.data], address.data.drains),
+      actions: may("drain") && [dipDrainButton([address.data], address.data.drains), closeButton(address.data)],
     }),
     loaded(address, (data) => h("div.split", {}, h("div.stack", {}, vipCard(data), refusals(data)), h("div.stack", {}, details(data)))),
   ];

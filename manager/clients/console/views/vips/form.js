@@ -31,6 +31,7 @@ const LOOKS = {
   "vm.open.ports": { placeholder: "All" },
   "vm.open.prefix": { title: "Clients' prefix", placeholder: "Anybody" },
 };
+const AFFINITIES = { none: "None", client: "By client" };
 const BALANCES = { hash: "By hash", load: "By load" };
 const PROBES = {
   none: "None", tcp: "TCP", http: "HTTP", https: "HTTPS", tls: "TLS", grpc: "gRPC", grpcs: "gRPC over TLS", udp: "UDP",
@@ -218,6 +219,16 @@ export class Form extends SchemaForm {
         { inputmode: "numeric", placeholder: 1 }, "eligible backends"));
   }
 
+  /** @param {Endpoint} endpoint @param {string} path @param {(endpoint: Endpoint) => void} change */
+  #affinity(endpoint, path, change) {
+    return h("div.inputs", {},
+      this.select("Affinity", `${path}.affinity`, endpoint.affinity ?? "none", AFFINITIES, (affinity) =>
+        change(withFields(endpoint, affinity === "none" ? { affinity: "", affinity_timeout_s: "" } : { affinity }))),
+      endpoint.affinity === "client" && this.input("Keep a client for", `${path}.affinity_timeout_s`, endpoint.affinity_timeout_s,
+        (text) => change(withFields(endpoint, { affinity_timeout_s: numberOf(text) })),
+        { inputmode: "numeric", placeholder: 0 }, "seconds after its last connection"));
+  }
+
   /** @param {Subject} subject @param {Endpoint} endpoint @param {string} path @param {Endpoint} [storedEndpoint] */
   #backends(subject, endpoint, path, storedEndpoint) {
     const { vip, stored } = subject;
@@ -290,6 +301,7 @@ export class Form extends SchemaForm {
       this.#backends(subject, endpoint, path, stored),
       this.#probe(endpoint, path, change, stored),
       this.#balancing(endpoint, path, change),
+      this.#affinity(endpoint, path, change),
       h("div", {}, h("button", { onclick: remove }, "Remove this port")));
   }
 
