@@ -100,7 +100,7 @@
 	X(NO_ROUTE, "no_route", "no route of the private network leads to the destination from here") \
 	X(ROUTE_SOURCE, "route_source", "a member tunnelled a packet from an address that no route gives it") \
 	X(BACKEND_PASSIVE, "backend_passive", "the backend stands by or has failed, so it may not send datagrams as the VIP") \
-	X(FAILOVER_CLOSED, "failover_closed", "a failover, a drain or an operator has closed the connection, so both ends get a RST")
+	X(FAILOVER_CLOSED, "failover_closed", "a failover, drain or operator has closed the connection, with RSTs")
 // clang-format on
 
 enum drop_reason {
