@@ -110,6 +110,10 @@ class Browser(ApiTest):
         scene.run_script("balancing.js", os.environ.get("CONSOLE_PICTURES", ""), lab=self.lab)
 
     @long_tier
+    def test_an_endpoint_gets_an_affinity_timeout_and_a_backend_loses_its_connections(self):
+        scene.run_script("affinity.js", lab=self.lab)
+
+    @long_tier
     def test_axe_accepts_every_combination_of_view_theme_and_width(self):
         scene.run_script("appearance.js", "all", lab=self.lab)
 

@@ -72,7 +72,7 @@ class Closing(SharingTest):
         return sorted(c["dip"] for c in self.lab.ask("connection", "list", "--limit", 1000)["connections"] if c["state"] == "remembered")
 
     def has_only_placed_owners(self):
-        return all(e["generations"]["count"] == 1 for vip in self.vips for e in self.lab.ask("vip", "show", vip)["status"]["endpoints"])
+        return all(len(e["generations"]) == 1 for vip in self.vips for e in self.lab.ask("vip", "show", vip)["status"]["endpoints"])
 
     def test_a_drained_backend_keeps_its_clients_across_a_restart_until_they_are_closed(self):
         sticky = {"affinity": "client", "affinity_timeout_s": 600}

@@ -49,7 +49,7 @@
 	X(gateway_echoes, COUNTER, "Pings from VMs to their gateway that the agent answered.") \
 	X(egress_delayed, COUNTER, "Packets that waited for the egress limit of their DIP.") \
 	X(flows_kept_with_client, COUNTER, "Flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
-	X(affinity_evictions, COUNTER, "Clients that were forgotten before their affinity timeout, because the table was full.") \
+	X(affinity_evictions, COUNTER, "Clients that a full table has forgotten before their affinity timeout.") \
 	X(services_refusing, COUNTER, "Times that passive health checking saw a backend answer its clients with ICMP port unreachable.") \
 	X(flows_created, COUNTER, "Flows that began with a SYN or a datagram.") \
 	X(flows_unmetered, COUNTER, "Flows missing from the connection counters, because the host has too many pairs of endpoint and backend.") \

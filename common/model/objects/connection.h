@@ -1,4 +1,4 @@
-// The request and the reply of `anantactl connection list` and `connection close` (docs/internals/queries.md#connections).
+// The request and the reply of `anantactl connection list` and `close` (docs/internals/queries.md#connections).
 //
 //   client --CONNECTIONS_REQUEST--> leader --the same, with its id and the reader's tenants--> agents
 //   client <--CONNECTIONS_REPLY---- leader <--one CONNECTIONS_REPLY of each-------------------

@@ -1,7 +1,7 @@
 // The clients that backends remember after their last connection, like HAProxy's stick table or the templates of IPVS.
 //
-// The entries of one client at one VIP and DIP lie in one set, and there is one for each endpoint that it has used. They
-// hold whole addresses and no pointers, so the next process can go on with the same block.
+// The entries of one client at one VIP and DIP lie in one set, and there is one for each endpoint that it has used.
+// They hold whole addresses and no pointers, so the next process can go on with the same block.
 // Full: the VIP that has the most entries in the set loses its oldest, so a flood of clients evicts its own VIP's.
 // Memory: 64 bytes an entry, in the caller's block. Threads: one owner.
 #pragma once

@@ -262,7 +262,7 @@ static void take_message(const struct message *m)
 		ask(&m->state_request.query);
 	else if (m->type == MESSAGE_STATUS_REPLY)
 		judge_traffic(&m->status);
-	else if (m->type == MESSAGE_CONNECTIONS_REQUEST)
+	else if (m->type == MESSAGE_CONNECTIONS_REQUEST || m->type == MESSAGE_CLOSE_REQUEST)
 		list_connections(&m->connections_request, &(struct connections_reply){ 0 });
 	else if (m->type == MESSAGE_CONNECTIONS_REPLY)
 		list_connections(&(struct connections_request){ .limit = 2 }, &m->connections);

@@ -2,8 +2,8 @@
 // `after_drain: close`.
 //
 // A TCP connection is aborted as in a failover, so both ends get a RST (failover.h). Any other flow is removed.
-// A drain ends when its DIP leaves the endpoint's history. The agent may lose the whole VIP in that update, so it closes
-// the connections while it still has the previous configuration.
+// A drain ends when its DIP leaves the endpoint's history. The agent may lose the whole VIP in that update, so it
+// closes the connections while it still has the previous configuration.
 // Threads: the worker, except for closing_is_due.
 #pragma once
 

@@ -1,7 +1,7 @@
 #include "hostagent/core/path/conntrack/persistence.h"
 
-#include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/packet/addresses.h"
 
 struct stick_key persistence_key(const struct agent *a, const struct flow_tuple *t)
 {
@@ -17,8 +17,8 @@ bool persistence_read_tuple(const struct agent *a, const struct stick_entry *e, 
 {
 	const bool is_ip6 = !ip_addr_is_v4(&e->key.vip);
 	*ret_tuple = (struct flow_tuple){ .remote = addr_ref_of_ip4(ip_addr_to_v4(&e->key.client)),
-		                              .vip = reach_ref_of(a, &e->key.vip),
-		                              .dip = reach_ref_of(a, &e->key.dip),
+		                              .vip = agent_lookup_ref(a, &e->key.vip),
+		                              .dip = agent_lookup_ref(a, &e->key.dip),
 		                              .vip_port = e->vip_port,
 		                              .dip_port = e->dip_port,
 		                              .protocol = e->protocol,

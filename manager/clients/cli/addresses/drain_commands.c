@@ -147,9 +147,8 @@ static const char *format_left(const json_t *drain, const char *unknown, char bu
 static enum status close_remaining(struct cli *cli, json_t *drain)
 {
 	json_auto_t *result = nullptr;
-	json_t *args = json_copy(drain);
-	node_keep_fields(args, "dip vip");
-	json_object_set_new(args, "direction", json_string("inbound"));
+	json_t *args = json_pack("{s:O, s:O*, s:s}", "dip", json_object_get(drain, "dip"), "vip", json_given(drain, "vip"),
+	                         "direction", "inbound");
 	const enum status status = cli_call(cli, "connection.close", args, &result);
 	if (status != STATUS_DONE)
 		return status;

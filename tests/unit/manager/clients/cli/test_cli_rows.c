@@ -356,7 +356,7 @@ static const char *const changes[] = {
 // feature have them.
 #define PLANNED_ELSEWHERE                                                                                         \
 	"dip drain,dip undrain,snat revoke,token create,token revoke,settings reset,init,join,reset,upgrade,cluster " \
-	"recover,cluster finalize"
+	"recover,cluster finalize,connection close"
 
 static bool is_planned_here(const char *name)
 {
