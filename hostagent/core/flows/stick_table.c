@@ -35,6 +35,11 @@ static bool has_key(const struct stick_entry *e, const struct stick_key *key)
 	return memcmp(&e->key, key, sizeof *key) == 0;
 }
 
+static bool has_key_and_endpoint(const struct stick_entry *e, const struct stick_entry *like)
+{
+	return has_key(e, &like->key) && e->vip_port == like->vip_port && e->protocol == like->protocol;
+}
+
 const struct stick_entry *stick_table_lookup(const struct stick_table *t, const struct stick_key *key, uint32_t now_s)
 {
 	const struct stick_entry *set = set_of(t, key);
@@ -43,6 +48,15 @@ const struct stick_entry *stick_table_lookup(const struct stick_table *t, const 
 		if (stick_entry_is_live(e, now_s) && has_key(e, key) && (last == nullptr || e->seen_s > last->seen_s))
 			last = e;
 	return last;
+}
+
+be16 stick_table_find_port(const struct stick_table *t, const struct stick_entry *like, uint32_t now_s)
+{
+	const struct stick_entry *set = set_of(t, &like->key);
+	for (const struct stick_entry *e = set; e < set + STICK_WAYS; e++)
+		if (stick_entry_is_live(e, now_s) && has_key_and_endpoint(e, like))
+			return e->dip_port;
+	return 0;
 }
 
 // Returns the oldest entry of the VIP that would have the most entries in a full set.
@@ -71,7 +85,7 @@ bool stick_table_insert(struct stick_table *t, const struct stick_entry *entry, 
 	for (struct stick_entry *e = set; e < set + STICK_WAYS; e++) {
 		if (!stick_entry_is_live(e, now_s)) {
 			unused = e;
-		} else if (has_key(e, &entry->key) && e->vip_port == entry->vip_port && e->protocol == entry->protocol) {
+		} else if (has_key_and_endpoint(e, entry)) {
 			if (entry->seen_s >= e->seen_s)
 				*e = *entry;
 			return false;

@@ -51,6 +51,9 @@ static inline bool stick_entry_is_live(const struct stick_entry *e, uint32_t now
 // Returns the live entry with this key whose client was seen last, or nullptr.
 const struct stick_entry *stick_table_lookup(const struct stick_table *t, const struct stick_key *key, uint32_t now_s);
 
+// Returns the DIP port of the live entry with the key and the endpoint of `like`, or 0 if there is none.
+be16 stick_table_find_port(const struct stick_table *t, const struct stick_entry *like, uint32_t now_s);
+
 // Inserts the entry, or renews the one with its key and endpoint. Returns true if that has evicted a live entry.
 bool stick_table_insert(struct stick_table *t, const struct stick_entry *entry, uint32_t now_s);
 

@@ -51,6 +51,19 @@ bool affinity_keeps_client(const struct agent *a, const struct decision *d, cons
 	return is_remembered(a, &tuple, search.idle_s);
 }
 
+be16 affinity_find_port(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct endpoint_owners *o = persistence_find_owners(a, t);
+	struct client_search search = { .idle_s = o != nullptr ? o->affinity_timeout_s : 0 };
+	for (const struct flow_entry *e; (e = client_flows_next(&a->flows, t, &search)) != nullptr;)
+		if (e->vip_port == t->vip_port && flow_entry_protocol(e) == t->protocol)
+			return e->dip_port;
+	if (o == nullptr || !persistence_is_on(a))
+		return 0;
+	const struct stick_entry like = { .key = persistence_key(a, t), .vip_port = t->vip_port, .protocol = o->protocol };
+	return stick_table_find_port(&a->sticks, &like, a->flows.now_s);
+}
+
 // Whom a SYN asks: the present owner of its client, and the earlier ones that are keepers.
 static struct bucket_owners find_keepers(const struct agent *a, const struct endpoint_owners *owners,
                                          const struct chain_flow *f)

@@ -27,6 +27,10 @@ static inline uint32_t chain_name_of(const struct agent *a, struct addr_ref dip)
 bool affinity_keeps_client(const struct agent *a, const struct decision *d, const struct chain_flow *f,
                            const struct endpoint_owners *owners, struct addr_ref dip, be16 *ret_dip_port);
 
+// Returns the DIP port at which the tuple's client has an open flow to the tuple's endpoint, or is remembered.
+// Returns 0 if there is none. It keeps a client at one of several backends that share an address.
+be16 affinity_find_port(const struct agent *a, const struct flow_tuple *t);
+
 // Walks the chain among this host's DIPs, from d->dip on, for a packet that may begin a flow, and returns the last
 // step. A SYN ends its walk where its client is. A datagram asks all owners first, since one of them may know its very
 // flow.

@@ -2,6 +2,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/explain/connection_scan.h"
 #include "hostagent/core/path/explain/moved_scan.h"
+#include "hostagent/core/path/resolve/affinity.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"
@@ -475,6 +476,25 @@ START_TEST(a_drained_backend_forgets_a_client_that_it_refuses)
 }
 END_TEST
 
+static void find_port(void)
+{
+	const struct agent *a = &hosts[0].agent;
+	struct flow_tuple t = flow_entry_tuple(&a->flows, a->flows.entries);
+	ck_assert_uint_eq(be16_to(affinity_find_port(a, &t)), CONTROL_AT_VM);
+	log_out();
+	fixture_pass(&hosts[0], 1);
+	ck_assert_int_eq(transfer(CLIENT, 2001), 'A');
+	ck_assert_uint_eq(be16_to(affinity_find_port(a, &t)), CONTROL_AT_VM);
+	fixture_pass(&hosts[0], TIMEOUT_S - 1);
+	ck_assert_uint_eq(affinity_find_port(a, &t), 0);
+}
+
+START_TEST(a_client_has_its_own_backend_port_in_each_endpoint)
+{
+	run_with_timeout(find_port);
+}
+END_TEST
+
 // Returns the number of listed connections and clients.
 static uint32_t scan_connections(struct connections_request request)
 {
@@ -512,9 +532,10 @@ SUITE_MAIN("kept clients", a_client_stays_for_the_timeout_after_each_connection_
            a_udp_client_stays_for_the_timeout_before_and_after_its_flow_expires,
            a_client_keeps_its_dip_in_the_histories_of_all_endpoints,
            only_a_listed_keeper_holds_a_client_and_does_not_take_it_back_later,
-           a_drained_backend_forgets_a_client_that_it_refuses, an_operator_lists_remembered_clients_and_closes_them,
-           a_search_finds_flows_and_clients_at_merged_owners, a_client_stays_wherever_its_vm_is_among_the_owners,
-           a_removed_dip_keeps_clients_where_its_port_is_known, a_removed_dip_gets_the_vip_as_it_did_when_it_was_listed,
+           a_client_has_its_own_backend_port_in_each_endpoint, a_drained_backend_forgets_a_client_that_it_refuses,
+           an_operator_lists_remembered_clients_and_closes_them, a_search_finds_flows_and_clients_at_merged_owners,
+           a_client_stays_wherever_its_vm_is_among_the_owners, a_removed_dip_keeps_clients_where_its_port_is_known,
+           a_removed_dip_gets_the_vip_as_it_did_when_it_was_listed,
            a_client_moves_without_a_keeper_or_an_open_connection,
            a_client_at_two_vms_keeps_its_flows_and_begins_new_ones_at_the_latest,
            a_silent_connection_is_found_among_many_and_after_a_restart,

@@ -42,7 +42,7 @@ END_TEST
 START_TEST(the_timeout_of_session_affinity_is_passed_on_once_the_site_supports_it)
 {
 	const char *spec = "'sessionAffinity':'ClientIP','sessionAffinityConfig':{'clientIP':{'timeoutSeconds':10800}},'"
-	                   "ports':[{'port':80}]";
+					   "ports':[{'port':80}]";
 	scene_begin(2);
 	ck_assert_uint_eq(map_service("", spec)->endpoints->affinity_timeout_s, 10800);
 	scene.lacks_affinity_timeouts = true;
