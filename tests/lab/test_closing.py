@@ -47,6 +47,10 @@ class Closing(SharingTest):
         self.assert_serves()
 
     def test_the_end_of_a_drain_resets_both_ends_at_a_drained_and_at_a_removed_backend(self):
+        """The servers have stateful firewalls, which drop the agent's first queries."""
+        for server in ("server1", "server2"):
+            self.sh("nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; "
+                    "add rule inet f i meta l4proto tcp ct state invalid drop'", server)
         self.list_backends(ONE)
         pairs = self.connect_many()
         self.list_backends(ONE, TWO, drain_s=2, after_drain="close")

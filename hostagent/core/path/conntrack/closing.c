@@ -24,15 +24,6 @@ void closing_close_flow(struct agent *a, struct flow_entry *e)
 		stick_table_remove(&a->sticks, &key);
 }
 
-bool closing_defer_removal(struct agent *a, const struct flow_entry *e)
-{
-	if (!flow_entry_is_aborted(e) || flow_entry_idle_s(&a->flows, e) > FAILOVER_ROUNDS)
-		return false;
-	if (a->failover.review_due.us == 0)
-		a->failover.review_due = mono_add_us(a->now, FAILOVER_ROUND_US);
-	return true;
-}
-
 // ---- The end of a drain ----
 
 static bool is_of_endpoint(const struct ground *g)

@@ -20,10 +20,6 @@ static inline bool closing_is_open(const struct flow_entry *e)
 // Closes an open, translated flow, and makes its backend forget the client.
 void closing_close_flow(struct agent *a, struct flow_entry *e);
 
-// Returns true if the review must keep a flow that has lost its authorization, because its ends may not have their RSTs
-// yet. It then schedules another review.
-bool closing_defer_removal(struct agent *a, const struct flow_entry *e);
-
 // Returns true if the next configuration ends a drain on this host after which connections are to be closed.
 bool closing_is_due(const struct agent_config *present, const struct agent_config *next);
 

@@ -1,6 +1,5 @@
 #include "hostagent/core/path/conntrack/review.h"
 
-#include "hostagent/core/path/conntrack/closing.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/losses.h"
@@ -156,6 +155,13 @@ void flow_review_on_other_port(struct agent *a, const struct flow_entry *e)
 		flow_cache_close(a->cache, &key);
 }
 
+// Returns true if the connection has just been closed, as at the end of a drain (closing.h), and still has its VM.
+static bool awaits_resets(const struct agent *a, const struct flow_entry *e)
+{
+	return flow_entry_is_aborted(e) && flow_entry_idle_s(&a->flows, e) <= FAILOVER_ROUNDS &&
+	       holds(a, agent_config_authorization_of_dip(a->config, e->dip), a->review.done_handover);
+}
+
 // True: it has ended.
 static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizations)
 {
@@ -187,9 +193,10 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 	}
 	if (!knows_authorizations || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
 		return false;
-	const struct ground *of_dip = agent_config_authorization_of_dip(a->config, e->dip);
-	if (g == nullptr && holds(a, of_dip, a->review.done_handover) && closing_defer_removal(a, e))
+	if (g == nullptr && awaits_resets(a, e)) {
+		a->review.again = mono_add_us(a->now, (FAILOVER_ROUNDS + 1) * (uint64_t)FAILOVER_ROUND_US);
 		return false;
+	}
 	counter_add(&a->counters.flows_disowned, 1);
 	agent_flow_remove(a, e);
 	return true;
@@ -214,6 +221,7 @@ static bool is_due(const struct agent *a)
 {
 	const struct flow_review *r = &a->review;
 	return a->config != nullptr && (r->at < r->end || r->serial != a->config->serial ||
+	                                (r->again.us != 0 && !mono_is_before(a->now, r->again)) ||
 	                                (r->earlier_ports != 0 && mono_elapsed_us(r->last, a->now) >= REVIEW_EARLIER_US));
 }
 
@@ -231,6 +239,7 @@ static void review_portion(struct agent *a, uint32_t least_flows)
 		r->handover = a->config->grounds.last_handover;
 		r->at = 0;
 		r->earlier_ports = 0;
+		r->again.us = 0;
 		r->end = a->flows.high_water;
 		r->last = a->now;
 	}

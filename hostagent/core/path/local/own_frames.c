@@ -80,6 +80,10 @@ static void write_to_vm(const struct agent *a, const struct flow_entry *e, const
 		                      .ack = ~e->check,
 		                      .flags = TCP_ACK,
 		                      .window = 0xffff };
+	if (word->kind == WORD_QUERY_BY_SYN) {
+		tcp.flags = TCP_SYN;
+		tcp.ack = 0;
+	}
 	if (word->kind == WORD_RESET_VM)
 		tcp = (struct tcp_header){
 			.src_port = tcp.src_port, .dst_port = tcp.dst_port, .seq = word->seq, .flags = TCP_RST

@@ -20,7 +20,13 @@ struct ending_dips {
 
 #define IDLE_WORDS_MAX 256u
 
-enum idle_word_kind : uint8_t { WORD_QUERY_SOCKET, WORD_QUERY_VM, WORD_RESET_VM, WORD_RESET_REMOTE };
+enum idle_word_kind : uint8_t {
+	WORD_QUERY_SOCKET,
+	WORD_QUERY_BY_SYN, // it passes a stateful firewall, and gets an ACK, too (RFC 5961 section 4.2)
+	WORD_QUERY_VM,
+	WORD_RESET_VM,
+	WORD_RESET_REMOTE,
+};
 
 // What is to be said, about a flow that may have gone since.
 struct idle_word {
@@ -147,6 +153,7 @@ struct flow_review {
 	uint32_t end;
 	struct mono_time last;
 	struct mono_time ended; // when it last ended a flow
+	struct mono_time again; // when another pass is due for the flows that this one has spared; 0: never
 	uint64_t earlier_ports; // a bit for each hash of an endpoint that has datagram flows to an earlier port of a DIP
 };
 

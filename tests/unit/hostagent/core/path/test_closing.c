@@ -5,6 +5,7 @@
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/cache/kernel_only.h"
 #include "hostagent/core/path/conntrack/closing.h"
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/explain/connection_scan.h"
 #include "tests/support/suite.h"
@@ -108,6 +109,26 @@ START_TEST(both_ends_of_a_matching_connection_get_a_reset_and_the_others_go_on)
 	ck_assert(!client_sends(1, TCP_ACK) && client_sends(2, TCP_ACK) && vm_sends(2, TCP_ACK));
 	ck_assert_uint_eq(count_closed(first, CONNECTIONS_CLOSE), 0);
 	ck_assert(f.agent.counters.flows_closed == 1 && client_sends(1, TCP_SYN));
+	end();
+}
+END_TEST
+
+START_TEST(the_last_query_is_a_syn_which_a_firewall_lets_pass)
+{
+	begin(1, false);
+	ck_assert_uint_eq(count_closed((struct connections_request){}, CONNECTIONS_CLOSE), 1);
+	for (uint32_t round = 1; round <= FAILOVER_ROUNDS; round++) {
+		fixture_pass(&f, 1);
+		expect_frame(AGENT_TO_VM, round < FAILOVER_ROUNDS ? TCP_ACK : TCP_SYN);
+	}
+	const struct test_tuple t = vm_tuple(HERE, 8080, CLIENT, 1);
+	struct test_frame answer = test_tcp(&t, TCP_SYN | TCP_ACK, nullptr, 0);
+	struct tcp_header *tcp = (void *)(test_data(&answer) + ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES));
+	tcp->ack = be32_from(be32_to(f.agent.flows.entries->check) + 1);
+	test_fix_checksums(&answer);
+	ck_assert_int_eq(fixture_outbound(&f, 0, &answer).verdict, AGENT_DROP);
+	expect_frame(AGENT_TO_VM, TCP_RST);
+	ck_assert(flow_entry_state(f.agent.flows.entries) == FLOW_RESET && !failover_is_busy(&f.agent));
 	end();
 }
 END_TEST
@@ -228,6 +249,7 @@ int main(void)
 {
 	const TTest *const tests[] = {
 		both_ends_of_a_matching_connection_get_a_reset_and_the_others_go_on,
+		the_last_query_is_a_syn_which_a_firewall_lets_pass,
 		a_tenant_closes_only_its_own_connections,
 		a_datagram_flow_is_removed,
 		a_flow_that_only_the_kernel_has_is_closed,
