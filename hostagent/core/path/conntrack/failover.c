@@ -101,6 +101,12 @@ void failover_on_segment(struct agent *a, const struct packet *p, struct flow_en
 	const struct tcp_header *tcp = packet_tcp(p);
 	(void)idle_resets_queue(a, e, WORD_RESET_VM, is_from_vm ? tcp->ack : tcp->seq);
 	(void)idle_resets_queue(a, e, WORD_RESET_REMOTE, is_from_vm ? tcp->seq : tcp->ack);
+	if (is_from_vm && tcp_is_syn_ack(p->ip.tcp_flags) && be32_to(tcp->ack) == be32_to(e->check) + 1) {
+		// The backend has lost the connection, and has taken the query for a new one.
+		agent_flow_change_state(a, e, FLOW_RESET);
+		flow_entry_see(&a->flows, e);
+		return;
+	}
 	if (a->failover.n_rounds == 0) // the answer to one more query ends the flow
 		a->failover.n_rounds = 1;
 }
@@ -117,7 +123,7 @@ static void query_backends(struct agent *a)
 			return;
 		const struct flow_entry *e = &a->flows.entries[f->query_at++];
 		if (flow_entry_is_aborted(e) && !self_call_is_flow(a, e))
-			(void)idle_resets_queue(a, e, WORD_QUERY_VM, 0);
+			(void)idle_resets_queue(a, e, f->n_rounds == 1 ? WORD_QUERY_BY_SYN : WORD_QUERY_VM, 0);
 	}
 	f->n_rounds--;
 	f->query_at = 0;
