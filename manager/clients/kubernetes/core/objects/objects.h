@@ -89,13 +89,13 @@ struct kube_service {
 	bool has_finalizer; // KUBE_FINALIZER
 	bool is_unreadable; // the spec cannot be trusted, so the Service's VIPs must stay as they are
 	bool is_load_balancer;
+	uint32_t affinity_timeout_s; // 0: none
 	char *class; // NULL: none
 	uint32_t n_families; // 1 or 2
 	enum kube_family families[KUBE_FAMILIES]; // the primary one first
 	bool prefers_dual_stack; // one of the two families is enough
 	bool is_local; // externalTrafficPolicy
 	bool has_affinity;
-	uint32_t affinity_timeout_s; // 0: none
 	uint16_t health_port; // healthCheckNodePort
 	uint32_t n_ports;
 	struct kube_port *ports;
