@@ -89,6 +89,7 @@ struct kube_service {
 	bool has_finalizer; // KUBE_FINALIZER
 	bool is_unreadable; // the spec cannot be trusted, so the Service's VIPs must stay as they are
 	bool is_load_balancer;
+	uint32_t affinity_timeout_s; // 0: none
 	char *class; // NULL: none
 	uint32_t n_families; // 1 or 2
 	enum kube_family families[KUBE_FAMILIES]; // the primary one first
