@@ -18,6 +18,8 @@ max-bps: { least: 12000, most: 10000000000000 }
 max-connections-per-second: { least: 1, most: 1000000000 }
 snat-max-ports-per-dip: { least: 8, most: 65536 }
 snat-idle: { least: 1, most: 86400 }
+max-connections: { least: 1, most: 100000000 }
+max-client-connections: { least: 1, most: 100000000 }
 balance: { words: ["hash", "load"] }
 slow-start: { least: 0, most: 86400 }
 passive-health: { words: ["true", "false"] }

@@ -46,6 +46,12 @@ void data_plane_hold_uplink(struct data_plane *dp, bool holds)
 	atomic_store_explicit(&dp->loops[HOST_SHARD]->holds_uplink, holds, memory_order_relaxed);
 }
 
+void data_plane_pass_anywhere(struct data_plane *dp)
+{
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		__atomic_store_n(&dp->loops[i]->agent.passes_anywhere, true, __ATOMIC_RELAXED);
+}
+
 void data_plane_open_machine(struct data_plane *dp)
 {
 	if (dp->config->machine_port != AGENT_NO_PORT && vm_ports_open(&dp->vms, dp->config->machine_port))

@@ -88,6 +88,9 @@ NODISCARD struct agent_config *data_plane_set_config(struct data_plane *dp, stru
 // While it holds, the frames for the machine wait in the uplink's ring.
 void data_plane_hold_uplink(struct data_plane *dp, bool holds);
 
+// Lets balancing by load choose among all backends from now on (agent_passes_anywhere).
+void data_plane_pass_anywhere(struct data_plane *dp);
+
 // Opens the machine's port now, if the configuration has one.
 void data_plane_open_machine(struct data_plane *dp);
 

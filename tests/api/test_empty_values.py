@@ -22,8 +22,8 @@ MAY_BE_NULL = {
     "host.prefixes": "add remove",  # a request with neither is refused
     "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb max_networks max_addresses exempt",  # a merge patch, in which null removes
     "vip.publish": "snat probe as_is tenant address pool network labels announce serve prefer sync_group on_failover self_source assign_address "
-                   "when_all_down replace take_over backup balance min_backends",
-    "vip.set": "serve prefer sync_group on_failover self_source assign_address balance min_backends",
+                   "when_all_down replace take_over backup balance max_connections max_client_connections min_backends",
+    "vip.set": "serve prefer sync_group on_failover self_source assign_address balance max_connections max_client_connections min_backends",
     "vip.add_backend": "port weight backup",
     "vip.move": "to",
     "grant.put": "who max_dips",

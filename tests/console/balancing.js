@@ -13,6 +13,7 @@ await visit("operator", async (page) => {
   await input(page, "Balance").selectOption("load");
   await page.getByRole("switch", { name: "vm3-2" }).click();
   await input(page, "Backups serve below").fill("2");
+  await input(page, "Limit of each backend").fill("500");
   await inspect(page, "balancing-form");
   await button(page, "Show plan").click();
   await button(page, "Apply").click();
@@ -21,6 +22,7 @@ await visit("operator", async (page) => {
   assert.deepEqual([stored.balance, stored.min_backends, stored.dips.map(({ backup }) => backup)],
     ["load", 2, [undefined, undefined, true]]);
   await see(rowOf(page, "vm3-2"), "Backup");
+  await see(rowOf(page, "vm3-2"), "of 500");
 
   // The lab's short connections make no load, so the answer gets some.
   await page.route("**/v1/vips/*/status*", async (route) => {

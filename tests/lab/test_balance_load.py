@@ -30,11 +30,11 @@ class ByLoad(SurvivalTest):
         self.use(old)
         first = self.load(600, 0, *QUIET)
         self.change(old + new)
-        self.wait_newcomers(old + new)
+        eventually(lambda: self.newcomers() >= set(new), "the new backends get connections")
         passed, pinned = self.grown("balance_passed"), self.grown("pins_sent")
         second = self.load(500, 0, *QUIET)
-        # The hash gives the new ones 250 of 500, give or take 11. The offers bring that to about 400, give or take 20.
-        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 330, second.tcp)
+        # The hash gives the new ones 250 of 500, give or take 11. With leastconn they would get all.
+        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 425, second.tcp)
         eventually(lambda: passed() >= 35 and pinned() > 0, "the agents have counted the passed connections, and pinned those that last")
         self.lab.restart(self.path.hosts[old[0]], AGENT)
         self.lab.restart(self.muxes[1], "ananta-mux")
@@ -65,5 +65,5 @@ class ByLoad(SurvivalTest):
         sent = self.lab.exec("client1", "python3", f"{TOOLS}/flood.py", "syn", f"{self.vip}:{PORT}", "--rate", 2000, "--seconds", 2).stdout
         self.assertGreater(json.loads(sent.splitlines()[-1])["sent"], 1000)
         eventually(lambda: withheld() > 0, "the owners have noticed the flood")
-        self.assertLess(offers(), 2 * 128 * len(self.backends))
+        self.assertLess(offers(), 4 * 128 * len(self.backends))  # up to four for each SYN before the flood shows
         self.assert_unbroken(load)

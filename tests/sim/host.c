@@ -56,6 +56,7 @@ static void init_agent(struct sim *s, struct sim_host *h)
 		memory_free(core->meters);
 		core->meters = core->agent.meters = meters_create(METERS, &core->agent.volumes);
 		CHECK(core->meters != NULL);
+		core->agent.passes_anywhere = true;
 	}
 	fastpath_destroy(core->fastpath);
 	core->fastpath = NULL;

@@ -8,7 +8,7 @@
 #define CHAIN_MARK_HOPS 0x0007u
 #define CHAIN_MARKS_DETOUR (CHAIN_MARK | ENCAP_PASSED_PIN) // any of them: muxes should learn where the flow is
 
-// Between the owner of a bucket and its candidate, a mux's mark also has one of these (path/resolve/balance.h).
+// Between the owner of a bucket and a candidate, a mux's mark also has one of these (path/resolve/balance.h).
 enum pass_mark {
 	PASS_FOLLOWS = 0x20, // the packet belongs to a passed connection. By itself, that asks for no pin
 	PASS_OFFER = 0x40, // the owner's load follows the SYN

@@ -8,7 +8,7 @@
 //
 // An authorization also ends when it passes to another owner: a handover. Each snapshot compares owners with the one
 // before it, and numbers the handovers.
-// Memory: 80 to 160 bytes for each VIP of a DIP of this host, and for each part that it has there. Cost: a few lookups for a flow.
+// Memory: 96 to 192 bytes for each VIP of a DIP of this host, and for each part that it has there. Cost: a few lookups for a flow.
 #pragma once
 
 #include "hostagent/core/flows/flow_table.h"
@@ -26,6 +26,8 @@ struct ground {
 	bool had_no_groups; // of a DIP: its VM may have connections that the agent has not seen begin
 	uint32_t handover; // the number of its last one; 0: none since the process began
 	uint32_t vm_handover; // of a DIP: likewise of its last one to another VM
+	uint32_t max_connections; // of an endpoint, like the next one; 0: no limit
+	uint32_t max_client_connections;
 	uint64_t tenant; // a seeded hash of the name; 0: none
 	union {
 		struct { // of a DIP, hashed likewise. A VM keeps its interface when it is renamed, and its name when it moves

@@ -218,6 +218,8 @@ static void count_endpoint(struct config_build *b, struct ground g, const struct
 	g.port = be16_from(e->port);
 	g.protocol = e->protocol;
 	g.as_is = e->as_is;
+	g.max_connections = e->max_connections;
+	g.max_client_connections = e->max_client_connections;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		g.asked_port = follows_answers ? be16_from(e->dips[i].port) : 0;
 		g.dip_port = e->last_port == 0 ? be16_from(e->dips[i].port) : 0;

@@ -122,6 +122,7 @@ struct flow_entry {
 		};
 		uint32_t vm_isn; // while the state is FLOW_SYN_ACK: the sequence number of the VM's SYN-ACK
 		uint32_t direct_mark; // of a flow without translation: flow_entry_is_direct
+		struct addr_ref passed_to; // while flow_entry_is_passed: the DIP that has the connection; none: unknown
 		uint32_t asked_ms; // while it is FLOW_UDP_DOUBTED: since when the client has asked in vain; 0: it has not
 		struct {
 			uint16_t config; // of both the lower 16 bits

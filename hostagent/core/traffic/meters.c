@@ -10,10 +10,11 @@
 struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes)
 {
 	CHECK(capacity <= TRAFFIC_METERS_MAX);
-	struct meters *m = memory_array(1, sizeof *m + (capacity + 1) * sizeof *m->items);
+	struct meters *m = memory_array(1, sizeof *m + (capacity + 1) * sizeof *m->items + sizeof *m->limits);
 	if (m != nullptr) {
 		m->capacity = capacity;
 		m->volumes = volumes;
+		m->limits = (struct limit_counts *)&m->items[capacity + 1];
 	}
 	return m;
 }
@@ -25,7 +26,8 @@ static void forget_wholes(struct meters *m)
 
 void meters_clear(struct meters *m)
 {
-	*m = (struct meters){ .capacity = m->capacity, .volumes = m->volumes, .punts = m->punts };
+	*m = (struct meters){ .capacity = m->capacity, .volumes = m->volumes, .punts = m->punts, .limits = m->limits };
+	limit_counts_clear(m->limits);
 	forget_wholes(m);
 }
 

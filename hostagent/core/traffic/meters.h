@@ -13,6 +13,7 @@
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/health/evidence.h"
 #include "hostagent/core/health/successes.h"
+#include "hostagent/core/traffic/limit_counts.h"
 
 #define METER_NONE 0u
 #define METERS_FEW 32u
@@ -57,6 +58,7 @@ struct meter {
 	uint16_t kernel_only_port_shift; // from their VIP's port to their DIP's
 	bool are_kernel_only_as_is;
 	struct backend_load load; // of an endpoint that balances by load
+	uint32_t n_returned; // SYNs that count as passed, although their candidates have sent them back
 };
 
 // What a client's first packet says of it.
@@ -73,6 +75,7 @@ struct recent_hashes {
 struct meters {
 	struct meter_volumes *volumes; // borrowed
 	struct punt_counts *punts; // by meter, borrowed; NULL: there is no flow cache
+	struct limit_counts *limits; // they lie behind `items`
 	uint32_t capacity;
 	uint32_t n;
 	uint32_t high_water; // the highest number that was ever used

@@ -32,10 +32,12 @@ static void send_marked(const struct step *s, char vm)
 	(void)balanced_arrives(&site, vm, f);
 }
 
-// Only one of the hosts hears of the change.
+// Only one of the hosts hears of the change, which may bring limits.
 static void change_one(const struct step *s)
 {
 	static const char *const histories[] = { "AC", "AC,BC", "BC,ABC", "ABC,A9C", "AC,AB", "AC,C", "AB,AC9" };
+	site.max_connections = s->n_trailer % 4;
+	site.max_client_connections = s->n_trailer / 4 % 4;
 	balanced_configure_host(&site, s->port % 2, histories[s->flags % (sizeof histories / sizeof *histories)]);
 }
 

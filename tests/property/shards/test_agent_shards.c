@@ -17,7 +17,7 @@
 #define ANY_OF(list) (list)[pick(sizeof(list) / sizeof *(list))]
 
 enum { IP6 = 1, GROUPS = 2, FASTPATH = 4, AFFINITY = 8, SMALL_MTU = 16, N_WORLDS = 32 };
-enum { AS_IS = N_WORLDS, VIAS = 2 * N_WORLDS, BY_LOAD = 4 * N_WORLDS }; // by chance
+enum { AS_IS = N_WORLDS, VIAS = 2 * N_WORLDS, BY_LOAD = 4 * N_WORLDS, ASKS_SEVERAL = 8 * N_WORLDS }; // by chance
 enum { N_FLOWS = 2048, N_TALKS = 12, N_STEPS = 300 };
 enum role { HAS_SNAT, HAS_BLOCK, HAS_WHOLE, HAS_DIRECT };
 
@@ -82,6 +82,12 @@ static bool is_to(const uint8_t *frame, const char *ip4)
 static bool is_by_load(void)
 {
 	return has(BY_LOAD) && !has(AFFINITY) && n_owners == N_VMS;
+}
+
+// An owner that asks several backends keeps notes between their answers, which a dry run across shards cannot do.
+static bool asks_several(void)
+{
+	return is_by_load() && has(ASKS_SEVERAL);
 }
 
 // Returns the VM that owns the bucket of a TCP segment to the service, or else the last generation's VM.
@@ -232,6 +238,7 @@ static void begin_shard(struct agent_fixture *f)
 static void set_now(struct agent_fixture *f)
 {
 	agent_set_now(&f->agent, now);
+	f->agent.passes_anywhere = asks_several();
 }
 
 static void for_all_shards(void (*change)(struct agent_fixture *f))
@@ -378,7 +385,7 @@ static void step(struct talk *t)
 		begin_talk(t);
 	const uint32_t n = speak(t, frames);
 	(void)test_format(test_data(&frames->frame), frames->frame.len, what, sizeof what);
-	if (n == 1)
+	if (n == 1 && !(asks_several() && t->n_said <= 1))
 		expect_same_explanation(frames, what);
 	sharded_host_send(&one, frames, n);
 	sharded_host_send(&many, frames, n);
@@ -450,7 +457,7 @@ START_TEST(several_shards_do_what_one_does)
 	struct agent_counters of_many = { 0 };
 	seed = test_seed();
 	for (unsigned world = 0; world < N_WORLDS; world++) {
-		features = world + pick(8) * N_WORLDS;
+		features = world + pick(16) * N_WORLDS;
 		run_world();
 		add_counters(&of_one, &one);
 		add_counters(&of_many, &many);

@@ -63,6 +63,7 @@ ananta_test(agent-services PURE SOURCES core/path/test_services.c DEPENDS agent_
 ananta_test(agent-metering PURE SOURCES core/path/test_metering.c DEPENDS agent_fixture)
 ananta_test(agent-kept-clients PURE SOURCES core/path/test_kept_clients.c DEPENDS agent_fixture)
 ananta_test(agent-balance PURE SOURCES core/path/test_balance.c DEPENDS agent_fixture)
+ananta_test(agent-limits PURE SOURCES core/path/test_limits.c DEPENDS agent_fixture)
 ananta_test(agent-recovery PURE SOURCES core/path/test_recovery.c DEPENDS agent_fixture)
 ananta_test(agent-chain PURE SOURCES core/chain/test_chain.c DEPENDS agent_core)
 ananta_test(agent-stand-ins PURE SOURCES core/path/test_stand_ins.c DEPENDS agent_fixture)

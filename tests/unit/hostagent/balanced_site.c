@@ -3,6 +3,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "hostagent/core/path/conntrack/owners.h"
+#include "tests/unit/hostagent/flow_block.h"
 
 #define VM_ISN 7000
 
@@ -22,12 +23,14 @@ void balanced_init(struct balanced_site *s, bool is_ip6, uint32_t n_flows)
 	memset(s, 0, sizeof *s);
 	s->is_ip6 = is_ip6;
 	s->next_port = 1024;
+	s->client = BALANCED_CLIENT;
 	fixture_init(&s->hosts[0], n_flows);
 	fixture_init_host2(&s->hosts[1], n_flows);
 	for (int i = 0; i < 2; i++) {
 		fixture_add_ip6(&s->hosts[i]);
 		fixture_change(&s->hosts[i], fixture_cluster());
 		s->hosts[i].agent.settings.mtu = 1600;
+		s->hosts[i].agent.passes_anywhere = true;
 	}
 }
 
@@ -55,7 +58,7 @@ static struct vip_history *make_history(const struct balanced_site *s, const str
 			g->members[g->n_members++] = (struct maglev_member){ test_addr(balanced_dip(s, *text)), 1 };
 		else if (*text != ',')
 			g->members[g->n_members - 1].weight = (uint16_t)(*text - '0');
-		g->has_candidates = g->n_members > 1;
+		g->has_candidates = g->n_members > 1 && !s->is_by_hash;
 	}
 	return h;
 }
@@ -64,7 +67,9 @@ void balanced_configure_host(struct balanced_site *s, uint32_t host, const char 
 {
 	struct vip_config *vip = test_empty_vip(balanced_addr(s, BALANCED_VIP));
 	struct endpoint *e = test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, balanced_dip(s, 'A'), 9000);
-	e->balance = BALANCE_LOAD;
+	e->balance = s->is_by_hash ? BALANCE_HASH : BALANCE_LOAD;
+	e->max_connections = s->max_connections;
+	e->max_client_connections = s->max_client_connections;
 	e->dips = memory_resize(e->dips, 3, sizeof *e->dips);
 	for (e->n_dips = 0; e->n_dips < 3; e->n_dips++)
 		e->dips[e->n_dips] = (struct endpoint_dip){ .dip = test_addr(balanced_dip(s, (char)('A' + e->n_dips))),
@@ -88,8 +93,8 @@ char balanced_owner(const struct balanced_site *s, uint16_t port)
 {
 	const struct agent *a = &s->hosts[0].agent;
 	const struct ip_addr vip = test_addr(balanced_addr(s, BALANCED_VIP));
-	const struct ip_addr client = test_addr(balanced_addr(s, BALANCED_CLIENT));
-	const struct flow_tuple t = { .remote = test_ref4(BALANCED_CLIENT),
+	const struct ip_addr client = test_addr(balanced_addr(s, s->client));
+	const struct flow_tuple t = { .remote = test_ref4(s->client),
 		                          .vip = agent_lookup_ref(a, &vip),
 		                          .remote_port = be16_from(port),
 		                          .vip_port = be16_from(80),
@@ -124,10 +129,9 @@ static struct test_frame segment_of(const struct test_tuple *t, uint8_t flags, u
 
 struct test_frame balanced_segment(const struct balanced_site *s, uint16_t port, uint8_t flags)
 {
-	const struct test_tuple t = { .src = balanced_addr(s, BALANCED_CLIENT),
-		                          .dst = balanced_addr(s, BALANCED_VIP),
-		                          .src_port = port,
-		                          .dst_port = 80 };
+	const struct test_tuple t = {
+		.src = balanced_addr(s, s->client), .dst = balanced_addr(s, BALANCED_VIP), .src_port = port, .dst_port = 80
+	};
 	return segment_of(&t, flags, s->isn + (flags != TCP_SYN), VM_ISN + 1);
 }
 
@@ -136,11 +140,17 @@ char balanced_arrives(struct balanced_site *s, char vm, struct test_frame frame)
 	s->n_hops = 0;
 	for (int host = vm == 'C';; host = !host) {
 		const struct agent_packet p = fixture_inbound(&s->hosts[host], &frame);
+		s->last = p;
+		if (p.verdict == AGENT_TO_UPLINK && p.reason != DROP_NONE)
+			s->last_tcp_flags =
+				((const struct tcp_header *)(p.frame + ETH_BYTES + (s->is_ip6 ? IP6_BYTES : IP4_BYTES)))->flags;
 		if (p.verdict == AGENT_TO_VM)
 			return (char)('A' + 2 * host + p.port);
 		if (p.verdict != AGENT_TO_UPLINK || p.reason != DROP_NONE || s->is_cut)
 			return '-';
 		CHECK(++s->n_hops <= BALANCED_HOPS_MAX);
+		if (s->before_hop != NULL)
+			s->before_hop(s->n_hops);
 		frame.offset = (uint32_t)(p.frame - frame.buf);
 		frame.len = p.len;
 		*(struct mac *)p.frame = TEST_MAC_B;
@@ -159,12 +169,32 @@ enum agent_verdict balanced_vm_sends(struct balanced_site *s, char vm, uint16_t 
 {
 	struct agent_fixture *host = &s->hosts[vm == 'C'];
 	const struct test_tuple t = { .src = balanced_dip(s, vm),
-		                          .dst = balanced_addr(s, BALANCED_CLIENT),
+		                          .dst = balanced_addr(s, s->client),
 		                          .src_port = 9000,
 		                          .dst_port = port,
 		                          .src_mac = &host->config->ports[vm == 'B'].mac };
 	struct test_frame frame = segment_of(&t, flags, VM_ISN, s->isn + 1);
 	return fixture_outbound(host, vm == 'B', &frame).verdict;
+}
+
+void balanced_restart(struct balanced_site *s, uint32_t host)
+{
+	struct agent_fixture *f = &s->hosts[host];
+	struct flow_table next;
+	CHECK(flow_table_attach(&next, f->block, flow_table_bytes(BALANCED_FLOWS), BALANCED_FLOWS, TEST_OWNER, f->handles,
+	                        f->agent.now, NULL) == 0);
+	agent_use_flows(&f->agent, &next);
+	while (agent_review_flows(&f->agent))
+		;
+}
+
+struct traffic_counts balanced_counts(const struct balanced_site *s, char vm)
+{
+	const struct traffic_key key = { .vip = test_addr(balanced_addr(s, BALANCED_VIP)),
+		                             .dip = test_addr(balanced_dip(s, vm)),
+		                             .port = 80,
+		                             .protocol = IP_PROTO_TCP };
+	return fixture_traffic(&s->hosts[vm == 'C'], &key);
 }
 
 void balanced_wait(struct balanced_site *s, uint64_t us)

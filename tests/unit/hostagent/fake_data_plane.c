@@ -159,6 +159,10 @@ void data_plane_hold_uplink(struct data_plane *dp, bool holds)
 {
 }
 
+void data_plane_pass_anywhere(struct data_plane *dp)
+{
+}
+
 void data_plane_open_machine(struct data_plane *dp)
 {
 }

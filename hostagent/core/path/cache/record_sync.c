@@ -7,6 +7,7 @@
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/failover.h"
+#include "hostagent/core/path/conntrack/limits.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/conntrack/syn_acks.h"
@@ -428,6 +429,28 @@ static void read_loads(struct agent *a, const struct cache_key *of_client)
 	(void)read_some(a, 0, RECORD_SYNC_AT_ONCE, true);
 }
 
+// Reads the dirty records before the worker refuses a client at a limit, since a connection may just have ended.
+static void read_ends(struct agent *a, const struct cache_key *of_client, const uint8_t *tunnel_dst)
+{
+	struct cache_entry port = { .key = cache_serve_key(of_client, tunnel_dst) };
+	struct flow_tuple t;
+	if (a->news.has_caught_up || !services_find_translation(a, &port, &t))
+		return;
+	const struct flow_entry *flow = reach_find_flow(a, of_client);
+	if (flow != nullptr && !flow_state_is_over(flow_entry_state(flow)) && !flow_entry_is_half_open(flow))
+		return;
+	if (flow != nullptr && flow_entry_state(flow) == FLOW_SYN_ACK) // it may be at another DIP of this host
+		t = flow_entry_tuple(&a->flows, flow);
+	else if (addr_ref_is_ip6(t.vip))
+		t.remote6 = (const uint8_t *)of_client->src;
+	else
+		t.remote = reach_ref_of(a, of_client->src);
+	if (limits_find_room(a, &t) < LIMIT_BACKEND_FULL)
+		return;
+	a->news.has_caught_up = true;
+	record_sync_catch_up(a);
+}
+
 // Reads the records of a client's packet in a tunnel. Returns false if the tunnel's DIP has no endpoint for it.
 // The filters translate by the port's entry, which may be older than the configuration, or closed by now.
 // A kernel-only flow may be older than both.
@@ -436,6 +459,8 @@ static bool read_flow_to_endpoint(struct agent *a, const struct cache_key *of_cl
 	struct cache_entry by_config = { .key = cache_serve_key(of_client, tunnel_dst) };
 	struct flow_tuple ignored;
 	read_loads(a, of_client);
+	if (limits_exist(a))
+		read_ends(a, of_client, tunnel_dst);
 	const struct cache_entry *e = flow_cache_find(a->cache, &by_config.key);
 	if (e == nullptr && services_find_translation(a, &by_config, &ignored))
 		e = &by_config;

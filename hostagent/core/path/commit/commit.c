@@ -2,9 +2,11 @@
 
 #include "hostagent/core/path/commit/follow.h"
 #include "hostagent/core/path/commit/open.h"
+#include "hostagent/core/path/commit/refusal.h"
 #include "hostagent/core/path/conntrack/chain_limit.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/conntrack/limits.h"
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/pinning.h"
 #include "hostagent/core/path/conntrack/recovery.h"
@@ -105,6 +107,8 @@ static HOT_PATH void follow(struct agent *a, const struct agent_packet *io, stru
 		commit_reply(a, io, d, flow);
 		return;
 	}
+	if (limits_exist(a) && commit_refuse_ack(a, &io->in, d, flow))
+		return;
 	commit_inbound(a, &io->in, flow);
 	check_interface(a, d, flow);
 }
@@ -112,6 +116,8 @@ static HOT_PATH void follow(struct agent *a, const struct agent_packet *io, stru
 // A flow of an endpoint that begins from the VM's side goes on as a known one does.
 static HOT_PATH void open_flow(struct agent *a, const struct agent_packet *io, struct decision *d)
 {
+	if (limits_exist(a) && commit_refuse_syn(a, &io->in, d))
+		return;
 	struct flow_entry *flow = commit_open(a, io, d, false);
 	if (flow != nullptr && d->rewrite != REWRITE_FLOW && a->config->n_networks > 0)
 		(void)flow_review_note_route(a, flow);

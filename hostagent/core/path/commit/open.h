@@ -47,6 +47,15 @@ static inline bool commit_choose_port(const struct agent *a, struct snat *snat, 
 	return true;
 }
 
+// Turns a client's dropped SYN into a RST from the VIP.
+static inline void commit_reset_syn(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	d->action = ACTION_TO_UPLINK;
+	d->rewrite = REWRITE_RESET;
+	if (network_vip_needs_route(a, d->tuple.vip, d->tuple.dip, packet_src(p)))
+		decide_route_of_client(a, d, d->tuple.vip, packet_src(p));
+}
+
 // Drops a packet whose flow has found no room, except with OP_TRY_OPEN. A client's SYN gets a RST from the VIP.
 // `reason` is DROP_NONE if only the index had no room.
 static inline void commit_lack_room(struct agent *a, const struct packet *p, struct decision *d,
@@ -56,12 +65,8 @@ static inline void commit_lack_room(struct agent *a, const struct packet *p, str
 		metering_on_dropped(a, &d->tuple, p, TRAFFIC_LIMITED);
 	if (d->flow_op != OP_TRY_OPEN)
 		decide_drop(d, reason != DROP_NONE ? reason : DROP_FLOW_TABLE_FULL);
-	if (d->by != BY_ENDPOINT || !tcp_is_syn(p->ip.tcp_flags))
-		return;
-	d->action = ACTION_TO_UPLINK;
-	d->rewrite = REWRITE_RESET;
-	if (network_vip_needs_route(a, d->tuple.vip, d->tuple.dip, packet_src(p)))
-		decide_route_of_client(a, d, d->tuple.vip, packet_src(p));
+	if (d->by == BY_ENDPOINT && tcp_is_syn(p->ip.tcp_flags))
+		commit_reset_syn(a, p, d);
 }
 
 // Counts a new flow in the counters that `opening` selects.

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/conntrack/metering.h"
 
+#include "hostagent/core/path/conntrack/limits.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
 
 #define ROUND_US 1000000u
@@ -153,6 +154,7 @@ void metering_on_asked(struct agent *a, const struct flow_entry *e, struct first
 static void stop_waiting(struct agent *a, struct handshake *h)
 {
 	h->phase = PHASE_DONE;
+	h->isn = 0;
 	a->meters->n_waiting_flows--;
 }
 
@@ -251,6 +253,7 @@ void metering_on_state(struct agent *a, const struct flow_entry *e)
 	h->is_open = metering_is_open(e);
 	if (h->phase != PHASE_DONE)
 		follow_handshake(a, e, h);
+	limits_follow(a, e, false);
 }
 
 // A flood that runs through its ports comes back sooner than a retransmission, or with another sequence number.
@@ -304,6 +307,7 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e)
 		give_up(a, e, CREDIBLE_NOT);
 	if (number == METER_NONE)
 		return;
+	limits_follow(a, e, true);
 	a->meters->items[number].counts.open -= h->is_open;
 	a->meters->items[number].n_flows--;
 	a->flows.meters[e - a->flows.entries] = METER_NONE;
@@ -320,6 +324,25 @@ void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref clien
 	a->meters->items[meter].counts.begun++;
 	note_failure(a, meter, client,
 	             (struct failed_attempt){ .outcome = outcome, .credibility = credibility, .begun = a->now });
+}
+
+void metering_on_syn_over_limit(struct agent *a, uint16_t number)
+{
+	struct meter *meter = &a->meters->items[number];
+	meter->counts.begun++;
+	meter->counts.outcomes[TRAFFIC_LIMITED]++;
+	backend_load_skip_refusal(&meter->load, false);
+}
+
+void metering_on_ack_over_limit(struct agent *a, const struct flow_entry *e)
+{
+	struct meter *meter = &a->meters->items[metering_meter_of(a, e)];
+	if (handshake_of(a, e)->phase < PHASE_ASKED) // it has timed out, and has its outcome
+		return;
+	stop_waiting(a, handshake_of(a, e));
+	meter->n_pending--;
+	meter->counts.outcomes[TRAFFIC_LIMITED]++;
+	backend_load_skip_refusal(&meter->load, true);
 }
 
 // A SYN's retransmissions count once, and datagrams of one socket once a period.
@@ -356,16 +379,33 @@ void metering_sample(const struct agent *a, struct dip_sample *sample)
 
 // ---- Time ----
 
-static void poll_flow(struct agent *a, const struct flow_entry *e)
+static void join_adopted(struct agent *a, const struct flow_entry *e)
 {
 	struct handshake *h = handshake_of(a, e);
-	if (h->phase != PHASE_NO_METER_YET) {
-		if (age_us(h, a->now) >= TRAFFIC_DEADLINE_MS * 1000)
-			give_up(a, e, h->credibility);
-	} else if (agent_config_lookup_dip(a->config, e->dip) != AGENT_NO_PORT) {
-		stop_waiting(a, h);
-		h->is_open = metering_join(a, e, (uint32_t)(e - a->flows.entries)) != nullptr && metering_is_open(e);
-	}
+	if (h->phase != PHASE_NO_METER_YET || agent_config_lookup_dip(a->config, e->dip) == AGENT_NO_PORT)
+		return;
+	stop_waiting(a, h);
+	if (metering_join(a, e, (uint32_t)(e - a->flows.entries)) == nullptr)
+		return;
+	h->is_open = metering_is_open(e);
+	limits_follow(a, e, false);
+}
+
+void metering_review(struct agent *a, const struct flow_entry *e)
+{
+	if (a->meters != nullptr && limits_exist(a))
+		join_adopted(a, e);
+	if (metering_meter_of(a, e) != METER_NONE)
+		limits_follow(a, e, false);
+}
+
+static void poll_flow(struct agent *a, const struct flow_entry *e)
+{
+	const struct handshake *h = handshake_of(a, e);
+	if (h->phase == PHASE_NO_METER_YET)
+		join_adopted(a, e);
+	else if (age_us(h, a->now) >= TRAFFIC_DEADLINE_MS * 1000)
+		give_up(a, e, h->credibility);
 }
 
 // A client with a long connection completes no handshakes, and neither does one that gets no answers.

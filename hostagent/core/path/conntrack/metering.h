@@ -76,6 +76,8 @@ uint16_t metering_meter_of_fragment(struct agent *a, struct addr_ref vip, struct
 
 // Prepares the metering of a flow from another process or host. metering_tend gives it its meter later.
 void metering_on_adopted(struct agent *a, const struct flow_entry *e);
+// Counts a flow against its endpoint's limits again (limits.h), after a change of the configuration or a restart.
+void metering_review(struct agent *a, const struct flow_entry *e);
 // Takes a flow that is being removed out of its meter, and gives up a handshake that is still under way.
 void metering_on_removed(struct agent *a, const struct flow_entry *e);
 
@@ -91,6 +93,10 @@ void metering_on_served(struct agent *a, uint16_t meter, const struct flow_tuple
 // Counts a connection that has got no flow as a failed attempt. `meter` may be METER_NONE.
 void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct first_packet attempt,
                           enum traffic_outcome outcome);
+
+// Count a connection that a limit of its endpoint has refused (limits.h). That is no evidence against the backend.
+void metering_on_syn_over_limit(struct agent *a, uint16_t meter);
+void metering_on_ack_over_limit(struct agent *a, const struct flow_entry *e);
 
 // Updates the credibility of a pending handshake whose client has sent another SYN.
 void metering_on_syn(struct agent *a, const struct flow_entry *e, uint32_t isn);

@@ -18,7 +18,7 @@ struct __attribute__((may_alias)) handshake {
 	uint32_t phase : 2; // enum phase
 	uint32_t is_open : 1; // it counts among the meter's open ones
 	uint32_t credibility : 2; // enum credibility, should it time out
-	uint32_t isn : 8; // the lowest bits of the client's
+	uint32_t isn : 8; // the lowest bits of the client's. After the handshake: what the flow counts for (limits.c)
 	uint32_t begun : TICK_BITS; // after the handshake: metering_on_client_end
 };
 

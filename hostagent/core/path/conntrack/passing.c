@@ -17,7 +17,7 @@ struct __attribute__((may_alias)) passed_word {
 	uint32_t : 3; // they stay 0, which says that the flow has no handshake and is not open (struct handshake)
 	uint32_t stage : 3; // enum passed_stage
 	uint32_t isn : 8; // the lowest bits of the client's
-	uint32_t n_packets : 7; // up to PASSING_PIN_PACKETS
+	uint32_t n_packets : 7; // up to PASSING_PIN_PACKETS. Before the first one, the number of offers
 	uint32_t begun_s : BEGUN_BITS;
 };
 
@@ -29,6 +29,12 @@ static struct passed_word *word_of(const struct agent *a, const struct flow_entr
 enum passed_stage passing_stage(const struct agent *a, const struct flow_entry *flow)
 {
 	return word_of(a, flow)->stage;
+}
+
+uint32_t passing_count_asked(const struct agent *a, const struct flow_entry *flow)
+{
+	const struct passed_word *w = word_of(a, flow);
+	return w->stage == PASSED_OFFERED || w->stage == PASSED_TAKEN ? w->n_packets : 0;
 }
 
 bool passing_is_repeated(const struct agent *a, const struct flow_entry *flow, const struct packet *syn)
@@ -66,21 +72,37 @@ struct backend_load passing_read_load(const struct agent *a, const struct packet
 	return load;
 }
 
-static void store_side(struct agent *a, const struct packet *p, const struct passing_side *side, bool is_owner)
+// Returns the meter of a DIP of this shard, or NULL if it has none or `dip` is none.
+static struct meter *get_meter(struct agent *a, const struct packet *p, struct addr_ref dip)
 {
-	const struct flow_tuple t = {
-		.vip = p->ip.dst, .dip = side->dip, .vip_port = p->ip.dst_port, .protocol = IP_PROTO_TCP
-	};
-	const uint16_t number = side->is_here ? metering_meter_of_endpoint(a, &t) : METER_NONE;
-	if (number == METER_NONE)
+	const struct flow_tuple t = { .vip = p->ip.dst, .dip = dip, .vip_port = p->ip.dst_port, .protocol = IP_PROTO_TCP };
+	const uint16_t number = addr_ref_is_none(dip) ? METER_NONE : metering_meter_of_endpoint(a, &t);
+	return number != METER_NONE ? &a->meters->items[number] : nullptr;
+}
+
+// Counters only grow, so a SYN that has come back makes up for the next one that is passed.
+static void store_loads(struct agent *a, const struct packet *p, const struct passing *passing)
+{
+	for (uint32_t i = 0; i < passing->n_sides; i++) {
+		struct meter *meter = get_meter(a, p, passing->sides[i].dip);
+		if (meter != nullptr)
+			meter->load = passing->sides[i].load;
+	}
+	struct meter *taker = get_meter(a, p, passing->taker);
+	if (taker != nullptr) {
+		taker->counts.taken++;
+		offers_on_taken(&taker->load);
+	}
+	struct meter *owner = passing->is_passed || passing->is_returned ? get_meter(a, p, passing->owner) : nullptr;
+	if (owner == nullptr)
 		return;
-	struct meter *meter = &a->meters->items[number];
-	meter->load = side->load;
-	if (is_owner)
-		meter->counts.passed += side->has_moved;
-	else
-		meter->counts.taken += side->has_moved;
-	counter_add(&a->counters.balance_passed, is_owner && side->has_moved);
+	owner->n_returned += passing->is_returned;
+	if (passing->is_passed && owner->n_returned > 0) {
+		owner->n_returned--;
+	} else if (passing->is_passed) {
+		owner->counts.passed++;
+		counter_add(&a->counters.balance_passed, 1);
+	}
 }
 
 // ---- Flows ----
@@ -99,14 +121,15 @@ void passing_on_adopted(struct agent *a, struct flow_entry *flow)
 	agent_flow_began(a, flow);
 	a->flows.meters[flow - a->flows.entries] = METER_NONE;
 	*word_of(a, flow) = (struct passed_word){ .stage = PASSED_RESTORED, .n_packets = PASSING_PIN_PACKETS };
+	flow->passed_to = ADDR_REF_NONE;
 	keep_as_established(a, flow);
 }
 
 // The reply key is taken if the client has a passed connection from the same port to another VIP of this DIP.
-static void record_flow(struct agent *a, const struct packet *p, struct addr_ref owner, enum passed_stage stage)
+static void record_flow(struct agent *a, const struct packet *p, const struct passing *passing, enum passed_stage stage)
 {
 	struct flow_tuple t = packet_tuple(p, FLOW_INBOUND);
-	t.dip = owner;
+	t.dip = passing->owner;
 	t.dip_port = 0;
 	if (flow_of_tuple(a, &t, FLOW_INBOUND) != nullptr || flow_of_tuple(a, &t, FLOW_REPLY) != nullptr)
 		return;
@@ -116,21 +139,25 @@ static void record_flow(struct agent *a, const struct packet *p, struct addr_ref
 	const uint64_t hashes[] = {
 		[FLOW_INBOUND] = flow_table_hash(&a->flows, &keys[0]), [FLOW_REPLY] = flow_table_hash(&a->flows, &keys[1])
 	};
-	const struct flow_entry *flow = agent_flow_insert(a, &t, FLOW_REFUSED, hashes);
+	struct flow_entry *flow = agent_flow_insert(a, &t, FLOW_REFUSED, hashes);
 	if (flow == nullptr)
 		return;
+	flow->passed_to = passing->to;
 	*word_of(a, flow) = (struct passed_word){ .stage = stage,
+		                                      .n_packets = passing->n_asked % PASSING_PIN_PACKETS,
 		                                      .isn = (uint8_t)be32_to(packet_tcp(p)->seq),
 		                                      .begun_s = a->flows.now_s & BEGUN_MASK };
 }
 
 // A candidate that already knows the client's port takes a connection without an answer, and the ACK then shows that.
-static void follow_flow(struct agent *a, const struct packet *p, struct flow_entry *flow, struct addr_ref candidate)
+static void follow_flow(struct agent *a, const struct packet *p, struct flow_entry *flow)
 {
 	struct passed_word *w = word_of(a, flow);
 	const bool wants_pin = passing_wants_pin(a, flow, p);
 	if (w->stage == PASSED_OFFERED)
-		offers_on_heard(&a->silent_candidates, candidate);
+		offers_on_heard(&a->silent_candidates, flow->passed_to);
+	if (passing_count_asked(a, flow) > 0)
+		w->n_packets = 0;
 	if (wants_pin)
 		w->n_packets = PASSING_PIN_PACKETS;
 	else if (w->n_packets < PASSING_PIN_PACKETS)
@@ -158,20 +185,19 @@ void passing_pin_at_neighbor(struct agent *a, const struct packet *p, const stru
 void passing_commit(struct agent *a, const struct packet *p, const struct decision *d)
 {
 	const struct passing *passing = &d->passing;
-	const struct addr_ref candidate = passing->candidate.dip;
-	store_side(a, p, &passing->owner, true);
-	store_side(a, p, &passing->candidate, false);
-	if (passing->has_answer)
-		offers_on_heard(&a->silent_candidates, candidate);
-	switch ((enum passing_step)passing->step) {
+	if (passing->step != PASSING_FOLLOW) {
+		store_loads(a, p, passing);
+		offers_on_heard(&a->silent_candidates, passing->heard);
+	}
+	switch (passing->step) {
 	case PASSING_NOTHING: break;
 	case PASSING_OFFER:
 		counter_add(&a->counters.balance_offers, 1);
-		offers_on_sent(&a->silent_candidates, candidate, a->now);
-		record_flow(a, p, passing->owner.dip, PASSED_OFFERED);
+		offers_on_sent(&a->silent_candidates, passing->to, a->now);
+		record_flow(a, p, passing, PASSED_OFFERED);
 		break;
-	case PASSING_PASS: record_flow(a, p, passing->owner.dip, PASSED_TAKEN); break;
-	case PASSING_FOLLOW: follow_flow(a, p, flow_to_change(a, d->flow), candidate); break;
+	case PASSING_PASS: record_flow(a, p, passing, PASSED_TAKEN); break;
+	case PASSING_FOLLOW: follow_flow(a, p, flow_to_change(a, d->flow)); break;
 	case PASSING_UNANSWERED: counter_add(&a->counters.balance_unanswered, 1); break;
 	case PASSING_WITHHELD: counter_add(&a->counters.balance_withheld, 1); break;
 	}

@@ -1,11 +1,12 @@
-// The flows by which the owner of a bucket remembers the connections that it has passed to the bucket's candidate
+// The flows by which the owner of a bucket remembers the connections that it has passed to a candidate
 // (docs/internals/load-balancing.md).
 //
 //   SYN --> OFFERED --the candidate takes it--> TAKEN --the client's ACK--> OPEN --FIN, RST or a pin--> DONE
 //
 // A passed flow is only a hint. The chain finds the connection without it, so it gives way like any flow that is over.
 // In the table it is a refused flow without a port at the DIP (flow_entry_is_passed). Its stage lies in the word that
-// other flows use for their handshake, so a new process knows only that the connection was passed.
+// other flows use for their handshake, so a new process knows only that the connection was passed, and not
+// to whom.
 // Threads: the worker.
 #pragma once
 
@@ -17,6 +18,9 @@
 enum passed_stage { PASSED_RESTORED, PASSED_OFFERED, PASSED_TAKEN, PASSED_OPEN, PASSED_DONE };
 
 enum passed_stage passing_stage(const struct agent *a, const struct flow_entry *flow);
+
+// Returns how many offers the owner has made of the flow's SYN, or 0 once the client has sent more than that.
+uint32_t passing_count_asked(const struct agent *a, const struct flow_entry *flow);
 
 // Returns true if this SYN may repeat the one that began the passed flow.
 bool passing_is_repeated(const struct agent *a, const struct flow_entry *flow, const struct packet *syn);

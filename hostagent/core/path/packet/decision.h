@@ -141,7 +141,7 @@ enum decision_note {
 	NOTE_ROUTED_IN = 1 << 26,
 };
 
-// What the owner of a bucket does about its candidate (conntrack/passing.h).
+// What the owner of a bucket does about other backends (conntrack/passing.h).
 enum passing_step : uint8_t {
 	PASSING_NOTHING,
 	PASSING_OFFER,
@@ -151,19 +151,24 @@ enum passing_step : uint8_t {
 	PASSING_WITHHELD, // a busy owner makes no offer
 };
 
+// A DIP of this shard that has had a part in the choice. Its meter gets `load`.
 struct passing_side {
 	struct addr_ref dip;
-	bool is_here; // it is a DIP of this shard, whose meter gets `load`
-	bool has_moved; // the connection counts as passed or taken there
 	struct backend_load load;
 };
 
-// The changes that a packet of an endpoint with candidates makes.
+// The changes that a packet of an endpoint with candidates makes. PASSING_FOLLOW has only its step.
 struct passing {
 	enum passing_step step;
-	bool has_answer; // of the candidate
-	struct passing_side owner;
-	struct passing_side candidate;
+	uint8_t n_asked; // offers of this SYN so far
+	bool is_returned; // a candidate has declined the SYN after it was passed
+	struct addr_ref to; // the candidate that the SYN is sent to
+	struct addr_ref heard; // the backend that has sent the SYN, or none
+	struct addr_ref owner; // if it is of this shard, like the next one
+	struct addr_ref taker;
+	bool is_passed;
+	uint8_t n_sides;
+	struct passing_side sides[1 + OFFERS_ASKS]; // further ones replace the last
 };
 
 #define DECISION_DISPLACED_MAX 3 // both keys of a new flow, and the key that a VM sees of a call to itself

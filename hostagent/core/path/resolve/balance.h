@@ -1,9 +1,11 @@
 // Balancing by load as a step of the chain (docs/internals/load-balancing.md). chain/offers.h has the rules.
 //
-//   mux --SYN--> owner --OFFER--> candidate --TAKEN or DECLINED--> owner --PASSED--> candidate --> VM
-//                  | not busy                                        | declined
-//                  v                                                 v
-//                  VM                                                VM
+//                        +---<--- TAKEN or DECLINED, with its load ---<---+
+//                        v                                                |
+//   mux --SYN-------->  owner --OFFER--> the bucket's candidate, and then the lightest ones that the owner remembers
+//                        |    |
+//                        v    +--FOLLOWS--> the best of them --> VM, or DECLINED if it has filled up meanwhile
+//                        VM
 //
 // The owner thus hears the answer to each offer, and no VM sees the SYN before the choice is final. A candidate on the
 // owner's own shard is asked without any packet.
@@ -11,6 +13,8 @@
 
 #include "hostagent/core/path/conntrack/owners.h"
 #include "hostagent/core/path/packet/decision.h"
+
+constexpr uint32_t BALANCE_FALLBACKS = 32; // further backends that a full owner asks, one after the other
 
 // Decides a SYN of an endpoint with candidates. Returns false if the chain's ordinary rules apply. Otherwise *ret_step
 // forwards the SYN with the words in `trailer`, or lets d->dip adopt it. `may_send` says that the rate limit allows one

@@ -321,8 +321,8 @@ COLD_PATH static bool take_syn_by_client(const struct agent *a, const struct pac
 	return owners_is_present(owners, first) || adopts_beyond_limit(a, d, f);
 }
 
-// Returns false if the ordinary rules apply to this SYN. Only the host that gets it from a mux charges the limit, and
-// beyond the limit it begins there.
+// Returns false if the ordinary rules apply to this SYN. Only its owner charges the limit, once for each offer,
+// and beyond the limit it begins there.
 APART static bool balance(const struct agent *a, const struct packet *p, struct decision *d, const struct chain_flow *f,
                           const struct endpoint_owners *owners, bool *ret_adopts)
 {
@@ -332,7 +332,7 @@ APART static bool balance(const struct agent *a, const struct packet *p, struct 
 	const bool may_send = is_within_limit(a, d, f->vip, SHARE_SYN) && is_whole && has_room_for_names(a, p);
 	const bool is_decided = balance_syn(a, p, d, f, owners, may_send, &step, &trailer);
 	const bool is_sent = is_decided && step.action == CHAIN_FORWARD;
-	if (!is_sent || encap_is_marked(be16_to(p->mark), PASS_MASK))
+	if (!is_sent || (encap_is_marked(be16_to(p->mark), PASS_MASK) && step.mark != PASS_OFFER))
 		d->notes &= ~(uint32_t)NOTE_CHAIN_TOKEN;
 	if (is_sent) {
 		send_on(a, p, d, &step, &trailer);
@@ -524,6 +524,17 @@ COLD_PATH static bool must_defer(const struct agent *a, const struct packet *p, 
 	return (p->mark & be16_from(CHAIN_MARK)) == 0 || !metering_is_client_end(a, flow, p);
 }
 
+// Returns true if the packet should go on as if this DIP had no flow. An owner that defers gets the packet back before
+// the search begins, and the client's next connection may be at any DIP that only the search asks.
+COLD_PATH static bool must_search(const struct agent *a, const struct packet *p, const struct flow_entry *flow,
+                                  const struct chain_flow *f, const struct endpoint_owners *owners)
+{
+	const enum flow_state state = flow_entry_state(flow);
+	if (state != FLOW_RESET && (state != FLOW_CLOSED || metering_is_client_end(a, flow, p)))
+		return false;
+	return chain_find_owners(a, owners, f).more != MORE_NONE;
+}
+
 bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, d->flow);
@@ -535,7 +546,7 @@ bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct d
 	if (owners == nullptr || tcp_is_syn(p->ip.tcp_flags))
 		return false;
 	const bool is_searched = may_have_stand_in || search_round_of(be16_to(p->mark)) != SEARCH_NONE;
-	if (!is_searched && chain_way_back(a, &tuple) != CHAIN_FROM_MUXES) {
+	if (!is_searched && chain_way_back(a, &tuple) != CHAIN_FROM_MUXES && !must_search(a, p, d->flow, &f, owners)) {
 		if (!must_defer(a, p, d->flow, &f, owners))
 			return false;
 		f.ended_at = d->flow->dip;

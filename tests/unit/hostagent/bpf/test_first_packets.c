@@ -58,6 +58,54 @@ START_TEST(a_datagram_that_an_earlier_owner_may_know_opens_no_flow)
 	end();
 }
 
+// Beside VMs, the worker reads all records for any new connection, so the machine loses its VMs here.
+static void set_limit(struct agent_fixture *f, bool is_of_client)
+{
+	struct vip_config *vip = fixture_service(addr(VIP), backend());
+	*(is_of_client ? &vip->endpoints[0].max_client_connections : &vip->endpoints[0].max_connections) = 1;
+	fixture_change(f, test_put_vip(vip));
+	for (uint32_t i = f->config->n_dips; !agent_rig_serves_vm && i-- > 0;)
+		if (!agent_config_is_machine(f->config, f->config->dips[i].ref))
+			fixture_change(f, (struct change){ .key = object_key_of_addr(OBJECT_DIP, &f->config->dips[i].dip),
+			                                   .is_delete = true });
+	ck_assert(reach_has_vms(&f->agent) == agent_rig_serves_vm);
+}
+
+// Of three connections from ports near this one, the first is too slow, the second gets in and ends, and the third
+// finds no room.
+static void compete_for_one_place(uint16_t port, const char *end)
+{
+	struct talk slow = { 1, port, IP_PROTO_TCP, .script = "SsA" };
+	struct talk t = { 1, port + 1, IP_PROTO_TCP, .script = "SsADdDd" };
+	cached.agent.news.has_caught_up = false; // as in each iteration of the worker's loop
+	ck_assert(step(&slow) && step(&slow));
+	while (*t.script != '\0')
+		ck_assert(step(&t));
+	ck_assert(!step(&slow) && !step(&(struct talk){ 1, port + 2, IP_PROTO_TCP, .script = "S" }));
+	const uint32_t n_left = totals.n_left;
+	for (t.script = end; *t.script != '\0';)
+		ck_assert(step(&t));
+	ck_assert_uint_eq(totals.n_left, n_left);
+}
+
+// The filters carry the ends of the connections, and the worker has no pause in which to read of them.
+START_TEST(a_limit_is_exact_for_a_client_that_reconnects_at_once)
+{
+	static const char *const ends[] = { "Ff", "fF", "R", "r", "F" };
+	for (int is_of_client = 0; is_of_client < 2; is_of_client++) {
+		begin();
+		warm_both_ports();
+		set_limit(&plain, is_of_client);
+		set_limit(&cached, is_of_client);
+		flow_cache_review(rig.cache);
+		for (uint16_t i = 0; i < countof(ends); i++)
+			compete_for_one_place(1000 + 10 * i, ends[i]);
+		cached.agent.news.has_caught_up = false;
+		ck_assert(step(&(struct talk){ 1, 2000, IP_PROTO_TCP, .script = "S" }));
+		end_without_comparing();
+	}
+}
+
 static struct talk random_talk(unsigned *seed, uint32_t client)
 {
 	static const char *const of_tcp[] = { "SsADdAfFa", "SsADdFfA", "SsAR", "SsADr",
@@ -206,6 +254,7 @@ int main(void)
 		                           random_conversations_end_alike_whenever_the_worker_reads_the_news,
 		                           a_link_local_source_needs_the_highest_ttl_unless_a_mux_with_a_lower_one_has_it,
 		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would,
+		                           a_limit_is_exact_for_a_client_that_reconnects_at_once,
 		                           // only for the machine:
 		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,
 		                           only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly };

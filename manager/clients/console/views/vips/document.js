@@ -14,6 +14,8 @@ import { unusedName } from "../../base/format.js";
  * @property {number | string} [ports]
  * @property {boolean} [as_is]
  * @property {string} [balance]
+ * @property {number | string} [max_connections]
+ * @property {number | string} [max_client_connections]
  * @property {number | string} [min_backends]
  * @property {Probe} [probe]
  * @property {Backend[]} dips

@@ -92,13 +92,15 @@ function dipTable(status, endpoint) {
   /** @param {Endpoint["dips"][number]} row */
   const drainsOf = ({ drain }) => (drain ? [{ ...drain, vip: drain.of === "all" ? null : vip }] : []);
   const loadOf = loadMeters(status, endpoint);
+  const most = endpoint.max_connections;
   return table(`Backends of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
     ["Backend", (row) => [link("dip", row.dip, row.vm ?? row.dip), h("small", {}, withPort(row.dip, row.port))]],
     ["Host", (row) => link("host", row.host), "minor"],
     ["Health", (row) => [dipHealth(row, Boolean(row.drained_since) && (counts.of(row.dip)?.open ? "draining" : "drained")), row.backup && h("small", {}, "Backup")]],
     ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
     ["Share", (row) => meter(now(row, "share")), "number minor"],
-    ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],
+    ["Open", (row) => [count(counts.of(row.dip)?.open), most && h("small", {}, `of ${count(most)}`)], "number minor"],
+    Boolean(most ?? endpoint.max_client_connections) && ["Over a limit", (row) => count(counts.of(row.dip)?.limited), "number"],
     loadOf && ["Load", (row) => loadOf(row.dip).load, "number"],
     loadOf && ["Passed on", (row) => loadOf(row.dip).passed, "number minor"],
     loadOf && ["Taken", (row) => loadOf(row.dip).taken, "number minor"],

@@ -2,7 +2,6 @@
 #include "hostagent/core/path/conntrack/passing.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/balanced_site.h"
-#include "tests/unit/hostagent/flow_block.h"
 
 static struct balanced_site site;
 static const struct agent_counters *const at_owner = &site.hosts[0].agent.counters;
@@ -43,11 +42,7 @@ static uint16_t pass_one(void)
 
 static struct traffic_counts counts_of(char vm)
 {
-	const struct traffic_key key = { .vip = test_addr(balanced_addr(&site, BALANCED_VIP)),
-		                             .dip = test_addr(balanced_dip(&site, vm)),
-		                             .port = 80,
-		                             .protocol = IP_PROTO_TCP };
-	return fixture_traffic(&site.hosts[vm == 'C'], &key);
+	return balanced_counts(&site, vm);
 }
 
 // A has four connections, and C has none.
@@ -60,18 +55,7 @@ static void begin(bool is_ip6)
 	balanced_configure(&site, "A,AC");
 }
 
-#define IN_BOTH_FAMILIES(name)                       \
-	static void name##_story(void);                  \
-	START_TEST(name)                                 \
-	{                                                \
-		for (int family = 0; family < 2; family++) { \
-			begin(family != 0);                      \
-			name##_story();                          \
-			balanced_fini(&site);                    \
-		}                                            \
-	}                                                \
-	END_TEST                                         \
-	static void name##_story(void)
+#define IN_BOTH_FAMILIES(name) BALANCED_TEST(name, site, begin(is_ip6))
 
 IN_BOTH_FAMILIES(a_candidate_takes_connections_until_it_has_as_many_as_the_owner)
 {
@@ -177,22 +161,10 @@ static void flood_with_strays(void)
 	}
 }
 
-static void restart_owner(void)
-{
-	struct agent_fixture *f = &site.hosts[0];
-	struct flow_table next;
-	ck_assert_int_eq(flow_table_attach(&next, f->block, flow_table_bytes(BALANCED_FLOWS), BALANCED_FLOWS, TEST_OWNER,
-	                                   f->handles, f->agent.now, NULL),
-	                 0);
-	agent_use_flows(&f->agent, &next);
-	while (agent_review_flows(&f->agent))
-		;
-}
-
 IN_BOTH_FAMILIES(a_passed_flow_outlives_silence_and_a_restart_and_needs_no_share_of_the_chains_limit)
 {
 	const uint16_t before = pass_one();
-	restart_owner();
+	balanced_restart(&site, 0);
 	for (int i = 0; i < 2; i++)
 		fixture_pass(&site.hosts[i], 2); // the flows find their meters
 	const uint16_t after = pass_one();
@@ -224,6 +196,100 @@ IN_BOTH_FAMILIES(the_chain_finds_a_passed_connection_after_any_change)
 		balanced_configure(&site, histories[i]);
 		ck_assert_msg(client_sends(port, TCP_ACK) == 'C', "%s", histories[i]);
 	}
+}
+
+// Gives A and B 40 connections each, and adds C.
+static void add_third_backend(void)
+{
+	balanced_configure(&site, "AB");
+	while (counts_of('A').open + counts_of('B').open < 80) {
+		balanced_wait(&site, OFFERS_FREE_US);
+		(void)connect_from(site.next_port++);
+	}
+	balanced_configure(&site, "AB,ABC");
+	balanced_configure(&site, "ABC");
+}
+
+static uint32_t count_at_c(uint32_t n_connections)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < n_connections; i++) {
+		balanced_wait(&site, OFFERS_FREE_US);
+		n += connect_from(site.next_port++) == 'C';
+	}
+	return n;
+}
+
+IN_BOTH_FAMILIES(a_new_backend_gets_all_connections_and_the_search_finds_them_without_any_hint)
+{
+	add_third_backend();
+	const uint16_t first = site.next_port;
+	ck_assert_uint_eq(count_at_c(30), 30);
+	for (uint16_t port = first; port < site.next_port; port++)
+		ck_assert_int_eq(client_sends(port, TCP_ACK), 'C');
+	ck_assert_uint_eq(at_owner->chain_forwarded, 0);
+	balanced_restart(&site, 0);
+	for (uint16_t port = first; port < site.next_port; port++)
+		ck_assert_int_eq(client_sends(port, TCP_ACK), 'C');
+	balanced_configure(&site, "ABC,AB");
+	for (uint16_t port = first; port < site.next_port; port++)
+		ck_assert_int_eq(client_sends(port, TCP_ACK), 'C');
+	ck_assert_uint_gt(at_owner->chain_searches, 0);
+}
+
+// A mux that has not seen the new SYN still has the pin of the client's earlier connection.
+IN_BOTH_FAMILIES(a_stale_pin_to_a_closed_connection_does_not_hide_the_next_one)
+{
+	add_third_backend();
+	const uint16_t first = site.next_port;
+	ck_assert_uint_eq(count_at_c(30), 30);
+	for (uint16_t port = first; port < site.next_port; port++)
+		close_at('C', port);
+	candidate->port_is_open[0] = false;
+	site.isn += 777;
+	for (uint16_t port = first; port < site.next_port; port++) {
+		if (balanced_owner(&site, port) == 'C')
+			continue;
+		const char vm = connect_from(port);
+		const struct test_frame ack = balanced_segment(&site, port, TCP_ACK);
+		const struct test_frame frame =
+			fixture_encapsulate(balanced_addr(&site, "10.0.0.31"), balanced_dip(&site, 'C'), &ack);
+		ck_assert_int_eq(balanced_arrives(&site, 'C', frame), vm);
+	}
+}
+
+// Gives C as many connections as A has, while the SYN that it has taken is on its way.
+static void fill_candidate(uint32_t n_hops)
+{
+	if (n_hops != 3)
+		return;
+	site.before_hop = nullptr;
+	site.is_by_hash = true;
+	balanced_configure_host(&site, 1, "A,AC");
+	for (int i = 0; i < 4; i++)
+		ck_assert_int_eq(connect_from(balanced_port_of(&site, 'C')), 'C');
+	site.is_by_hash = false;
+	balanced_configure_host(&site, 1, "A,AC");
+}
+
+IN_BOTH_FAMILIES(a_candidate_that_has_filled_up_meanwhile_returns_the_syn)
+{
+	site.before_hop = fill_candidate;
+	ck_assert_int_eq(connect_from(port_of_a()), 'A');
+	pass_one();
+	ck_assert(counts_of('A').passed == 1 && counts_of('C').taken == 1);
+}
+
+IN_BOTH_FAMILIES(during_an_upgrade_an_owner_asks_only_the_candidate_of_the_bucket)
+{
+	site.hosts[0].agent.passes_anywhere = candidate->passes_anywhere = false;
+	add_third_backend();
+	const uint16_t first = site.next_port;
+	ck_assert_uint_lt(count_at_c(30), 30);
+	balanced_restart(&site, 0);
+	for (uint16_t port = first; port < site.next_port; port++)
+		ck_assert_int_ne(client_sends(port, TCP_ACK), '-');
+	ck_assert_uint_eq(at_owner->chain_searches, 0);
 }
 
 IN_BOTH_FAMILIES(an_icmp_error_about_a_passed_connection_reaches_the_candidate)
@@ -315,6 +381,10 @@ SUITE_MAIN("balance", a_candidate_takes_connections_until_it_has_as_many_as_the_
            a_passed_flow_outlives_silence_and_a_restart_and_needs_no_share_of_the_chains_limit,
            a_passed_flow_keeps_no_drain_waiting_and_goes_soon_after_its_end,
            the_chain_finds_a_passed_connection_after_any_change,
+           a_new_backend_gets_all_connections_and_the_search_finds_them_without_any_hint,
+           a_stale_pin_to_a_closed_connection_does_not_hide_the_next_one,
+           a_candidate_that_has_filled_up_meanwhile_returns_the_syn,
+           during_an_upgrade_an_owner_asks_only_the_candidate_of_the_bucket,
            an_icmp_error_about_a_passed_connection_reaches_the_candidate,
            a_port_that_has_just_closed_stays_and_a_late_fin_never_leaves_untranslated,
            in_a_flood_connections_stay_with_their_owner, offers_beyond_the_rate_limit_stay_with_their_owner,
