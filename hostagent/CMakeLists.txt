@@ -49,10 +49,12 @@ ananta_pure_library(agent_core SOURCES
   core/path/commit/commit.c
   core/path/commit/direct.c
   core/path/commit/follow.c
+  core/path/commit/refusal.c
   core/path/conntrack/datagrams.c
   core/path/conntrack/failover.c
   core/path/conntrack/flows.c
   core/path/conntrack/idle_resets.c
+  core/path/conntrack/limits.c
   core/path/conntrack/losses.c
   core/path/conntrack/metering.c
   core/path/conntrack/opening.c
@@ -139,6 +141,7 @@ ananta_pure_library(agent_core SOURCES
   core/snat/snat_tables.c
   core/health/clients.c
   core/health/evidence.c
+  core/traffic/limit_counts.c
   core/traffic/meters.c
   core/walls/fair_queue.c
   core/walls/range_trie.c

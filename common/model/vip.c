@@ -358,6 +358,9 @@ static int validate_probe(const struct endpoint *e, struct error *err)
 
 static int validate_balance(const struct vip_config *vip, const struct endpoint *e, struct error *err)
 {
+	if (e->protocol != PROTOCOL_TCP && (e->max_connections | e->max_client_connections) != 0)
+		return error_set(err, ERR_INVALID, "%s: needs protocol \"tcp\", because only connections can be counted",
+		                 e->max_connections != 0 ? "max_connections" : "max_client_connections");
 	if (e->balance != BALANCE_LOAD)
 		return 0;
 	if (e->protocol != PROTOCOL_TCP)

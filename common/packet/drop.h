@@ -100,7 +100,9 @@
 	X(NO_ROUTE, "no_route", "no route of the private network leads to the destination from here") \
 	X(ROUTE_SOURCE, "route_source", "a member tunnelled a packet from an address that no route gives it") \
 	X(BACKEND_PASSIVE, "backend_passive", "the backend stands by or has failed, so it may not send datagrams as the VIP") \
-	X(FAILOVER_CLOSED, "failover_closed", "a failover has closed the connection, so both ends get a RST")
+	X(FAILOVER_CLOSED, "failover_closed", "a failover has closed the connection, so both ends get a RST") \
+	X(BACKEND_FULL, "backend_full", "the backend has its endpoint's `max_connections`, so the client gets a RST") \
+	X(CLIENT_LIMIT, "client_limit", "the client has `max_client_connections` at this backend, so it gets a RST")
 // clang-format on
 
 enum drop_reason {

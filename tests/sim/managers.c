@@ -650,6 +650,8 @@ bool managers_knows_owner(struct sim *s, uint32_t connection)
 		is_owner = is_owner || ip_addr_equal(&owners.dips[of[i]], &dip);
 	for (uint32_t i = 0; owner_history_has_more(&owners, hash) && i < owners.n_dips; i++)
 		is_owner = is_owner || (owners.is_unlisted[i] && ip_addr_equal(&owners.dips[i], &dip));
+	for (uint32_t g = 0; g < h->n_generations; g++) // agents search among all members that balance by load
+		is_owner = is_owner || (h->generations[g].has_candidates && generation_has_dip(&h->generations[g], &dip));
 	owner_history_fini(&owners);
 	return is_owner;
 }

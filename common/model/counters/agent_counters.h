@@ -88,7 +88,7 @@
 	X(flows_stood_in, COUNTER, "Connections that began here because a mux avoided the owner of their bucket.") \
 	X(chain_delivered, COUNTER, "Packets delivered after a detour through another host.") \
 	X(chain_adopted, COUNTER, "Packets whose connection no host knew, and that were picked up here.") \
-	X(balance_offers, COUNTER, "New connections that a busy backend offered to a candidate on another host or shard.") \
+	X(balance_offers, COUNTER, "Offers of new connections that busy backends sent to another host or shard.") \
 	X(balance_passed, COUNTER, "New connections that a candidate took from a busy backend of this host.") \
 	X(balance_unanswered, COUNTER, "Repeated SYNs that stayed, because their offer had no answer.") \
 	X(balance_withheld, COUNTER, "SYNs that a busy backend kept in a flood, at the rate limit or in a pause.") \

@@ -114,15 +114,16 @@ struct agent_endpoint {
 	union {
 		struct {
 			uint32_t protocol : 8;
-			uint32_t : 21;
+			uint32_t : 20;
+			uint32_t has_limits : 1; // on its connections (path/conntrack/limits.h); not in the table by DIP:port
 			uint32_t balances_load : 1; // the scalar path decides its SYNs; not in the table by DIP:port
 			uint32_t as_is : 1; // it does not use the DIP's port, so the table by DIP:port lacks it
 			uint32_t
 				keeps_clients : 1; // it has client affinity (hostagent/core/flows/client_flows.h); not in the table by DIP:port
 		};
 		struct {
-			uint32_t : 29;
-			uint32_t has_scalar_syns : 2; // balances_load and as_is, for one comparison
+			uint32_t : 28;
+			uint32_t has_scalar_syns : 3; // has_limits, balances_load and as_is, for one comparison
 		};
 		struct {
 			uint32_t : 8;
@@ -315,6 +316,7 @@ struct agent_config {
 	struct usual_sources usual_sources;
 	struct addr_pair_map known; // muxes, hosts, and all DIPs that the store names -> by how many of its objects
 	struct endpoint_map by_vip; // (VIP, port, protocol, DIP)
+	uint32_t n_limited; // of those, the ones with has_limits
 	struct endpoint_map by_dip; // (DIP, port, protocol)
 	struct agent_services services; // ranges stand under the DIP's port 0
 	struct agent_ranges ranges;

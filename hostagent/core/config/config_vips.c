@@ -57,6 +57,7 @@ static void count_endpoint(struct config_build *b, const struct agent_service *s
 	else if (!e->as_is)
 		count_user(b, e, by);
 	b->config->n_as_is += e->as_is ? (uint32_t)by : 0;
+	b->config->n_limited += e->has_limits ? (uint32_t)by : 0;
 	config_count_service(b, service, by);
 	if (by > 0) {
 		config_note(b, map_insert(MAP_OF(&endpoints, m), e));
@@ -95,6 +96,7 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 		e.as_is = endpoint->as_is;
 		e.keeps_clients = endpoint->affinity == AFFINITY_CLIENT;
 		e.balances_load = endpoint->balance == BALANCE_LOAD;
+		e.has_limits = (endpoint->max_connections | endpoint->max_client_connections) != 0;
 		if (access == NULL)
 			access = access_of(b, endpoint, by);
 		const struct agent_service service = { .endpoint = e,

@@ -53,6 +53,7 @@ static int fill_dips(struct endpoint_owners *o, struct addr_handles *handles, co
 		o->by_dip[i] = (struct owner_dip){ .dip = o->dips[i],
 			                               .is_present = is_present,
 			                               .is_keeper = vip_history_is_keeper(vip, dip),
+			                               .is_reachable = !o->is_silent[i] && !o->is_gone[i],
 			                               .weight = is_present ? present->members[at].weight : 0 };
 		if (addr_ref_is_none(o->dips[i]))
 			return ERR_NO_MEMORY;
@@ -101,6 +102,27 @@ static int fill_unlisted(struct endpoint_owners *o)
 	return has_memory ? 0 : ERR_NO_MEMORY;
 }
 
+// An owner may pass a connection to any member of a generation with candidates, so a search must ask all of them.
+static void unlist_candidates(struct endpoint_owners *o, const struct endpoint_history *h)
+{
+	for (const struct generation *g = h->generations; g < h->generations + h->n_generations; g++) {
+		uint32_t at = 0;
+		for (uint32_t i = 0; g->has_candidates && g->n_members > 2 && i < o->n_dips; i++)
+			if (is_in(g, &o->history.dips[i], &at) && !o->is_gone[i])
+				o->history.all_have_more = o->history.is_unlisted[i] = true;
+	}
+}
+
+static void fill_joined(struct endpoint_owners *o, const struct endpoint_owners *before)
+{
+	for (uint32_t i = 0; i < o->n_dips && o->n_joined < OWNERS_JOINED_MAX; i++)
+		if (o->by_dip[i].is_present && !owners_is_present(before, o->by_dip[i].dip))
+			o->joined[o->n_joined++] = o->by_dip[i].dip;
+	for (uint32_t i = 0; i < before->n_joined && o->n_joined < OWNERS_JOINED_MAX; i++)
+		if (owners_is_present(o, before->joined[i]))
+			o->joined[o->n_joined++] = before->joined[i];
+}
+
 static int fill(struct endpoint_owners *o, struct addr_handles *handles, const struct vip_history *vip,
                 const struct endpoint_history *h)
 {
@@ -113,6 +135,7 @@ static int fill(struct endpoint_owners *o, struct addr_handles *handles, const s
 		return ERR_NO_MEMORY;
 	o->is_gone = o->is_silent + o->n_dips;
 	int code = fill_dips(o, handles, vip, endpoint_history_present(h));
+	unlist_candidates(o, h);
 	if (code == 0)
 		code = fill_unlisted(o);
 	memory_free(o->history.dips);
@@ -145,6 +168,8 @@ int owners_create_next(struct addr_handles *handles, const struct vip_history *v
 	int code = addr_ref_is_none(o->vip) ? ERR_NO_MEMORY : owner_history_fold(vip, h, &options, &o->history);
 	if (code == 0)
 		code = fill(o, handles, vip, h);
+	if (code == 0 && before != NULL && o->history.has_candidates)
+		fill_joined(o, before);
 	if (code == 0)
 		*ret_owners = o;
 	else
@@ -253,6 +278,12 @@ bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip)
 {
 	const struct owner_dip *d = find_dip(o, dip);
 	return d != NULL && d->is_present;
+}
+
+bool owners_is_reachable(const struct endpoint_owners *o, struct addr_ref dip)
+{
+	const struct owner_dip *d = find_dip(o, dip);
+	return d != NULL && d->is_reachable;
 }
 
 bool owners_is_keeper(const struct endpoint_owners *o, struct addr_ref dip)

@@ -19,8 +19,11 @@ struct owner_dip {
 	struct addr_ref dip;
 	bool is_present; // a member of the present generation
 	bool is_keeper; // vip_history_is_keeper
+	bool is_reachable; // neither silent nor gone
 	uint16_t weight; // in the present generation
 };
+
+constexpr uint32_t OWNERS_JOINED_MAX = 4;
 
 struct endpoint_owners {
 	struct addr_ref vip;
@@ -41,6 +44,8 @@ struct endpoint_owners {
 	uint64_t *unlisted_keys; // ascending
 	struct addr_ref *unlisted; // in the same order
 	struct owner_dip *by_dip; // ascending by the number that `dip` is
+	uint32_t n_joined;
+	struct addr_ref joined[OWNERS_JOINED_MAX]; // the members that were last added, the latest first
 	struct owner_history history; // its own list of DIPs is given back
 };
 
@@ -101,6 +106,9 @@ uint32_t owners_weight(const struct endpoint_owners *o, struct addr_ref dip);
 
 // Does the DIP get new connections, by the present generation?
 bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip);
+
+// Returns true if the DIP is an owner whose host can answer.
+bool owners_is_reachable(const struct endpoint_owners *o, struct addr_ref dip);
 
 // May it get new connections of clients that have an open one there?
 bool owners_is_keeper(const struct endpoint_owners *o, struct addr_ref dip);

@@ -12,6 +12,7 @@
 #include "common/io/os/long_work.h"
 #include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/schema.h"
 #include "common/model/stored_causes.h"
 #include "hostagent/core/health/reports.h"
 #include "hostagent/io/control/control_parts.h"
@@ -390,6 +391,8 @@ static void on_tend(uv_timer_t *timer)
 	send_orders(c);
 	control_save_seen(c);
 	tend_traffic(c);
+	if (c->link != nullptr && manager_link_site_schema(c->link) >= SCHEMA_EXPLICIT)
+		data_plane_pass_anywhere(c->dp);
 	tend_attachments(c);
 	vm_runs_tend(&c->runs);
 	control_update_modes(c);

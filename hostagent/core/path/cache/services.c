@@ -5,6 +5,7 @@
 #include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/limits.h"
 #include "hostagent/core/path/conntrack/owners.h"
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/review.h"
@@ -87,7 +88,7 @@ static bool walls_let_begin(const struct agent *a, struct cache_dry_run *t, cons
 // Connections that the filters open can take a DIP beyond its limit (kernel_only.c), but only once.
 static bool has_room(const struct agent *a, const struct flow_tuple *flow)
 {
-	if (agent_flows_were_refused(a))
+	if (agent_flows_were_refused(a) || limits_apply(a, flow)) // only the worker has the counts
 		return false;
 	return flow->protocol != IP_PROTO_TCP || dip_flows_count(&a->dip_flows, flow->dip) <= a->settings.max_dip_flows;
 }
@@ -250,6 +251,8 @@ static uint64_t find_permit(struct agent *a, const struct agent_packet *io, cons
 	const struct flow_entry *flow = d->flow;
 	if (flow == nullptr || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
 	    flow_entry_has_fastpath(flow) || !can_be_followed(flow, d->tcp_flags))
+		return 0;
+	if (limits_await_ack(a, flow))
 		return 0;
 	const struct cache_entry *e = find_port_entry(a, flow);
 	if (e == nullptr || e->link != a->links[io->port].index || e->ports >> 16 != flow->dip_port ||

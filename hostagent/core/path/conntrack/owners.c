@@ -85,7 +85,9 @@ struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry 
 bool chain_find_moved(const struct agent *a, const struct endpoint_owners *owners, const struct flow_tuple *tuple,
                       uint64_t *ret_hash)
 {
-	if (owners->stays_at_holder && owners_is_present(owners, tuple->dip))
+	const bool may_be_anywhere =
+		owners->stays_at_holder || (owners->history.has_candidates && agent_passes_anywhere(a));
+	if (may_be_anywhere && owners_is_present(owners, tuple->dip))
 		return false;
 	const struct chain_flow f = chain_flow_of(a, tuple);
 	const struct flow_hash_key *key = &a->config->hash;

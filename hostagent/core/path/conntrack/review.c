@@ -3,6 +3,7 @@
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/losses.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
 
 // Might the next packet of a flow that is removed pass for that of an allowed connection in the other direction? An echo reply begins none.
@@ -163,6 +164,7 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 	if (a->cache != nullptr && tuple.protocol == IP_PROTO_UDP)
 		note_earlier_port(a, &tuple);
 	failover_review(a, e);
+	metering_review(a, e);
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
 	const bool has_its_vm = g != nullptr && g->vm_handover <= a->review.done_handover;
 	if (a->config->had_routes && flow_review_note_route(a, e)) {

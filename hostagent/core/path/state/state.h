@@ -123,6 +123,7 @@ struct agent {
 	bool has_outside_remotes[AGENT_PORTS_MAX][2]; // by family: `direct` has had a remote beyond `snat.never`
 	struct direct_table direct;
 	struct silent_candidates silent_candidates;
+	bool passes_anywhere; // agent_passes_anywhere. Any thread may set it
 	struct mono_time chain_flooded_until[TOKEN_SHARES]; // conntrack/chain_limit.h
 	uint32_t replaced_syn_acks[AGENT_REPLACED_SYN_ACKS]; // conntrack/syn_acks.h
 };
@@ -138,6 +139,13 @@ static inline bool agent_owns_dip(const struct agent *a, struct addr_ref dip)
 {
 	const uint16_t port = agent_config_lookup_dip(a->config, dip);
 	return port != AGENT_NO_PORT && agent_owns_port(a, port);
+}
+
+// Returns true once all agents of the site search for a connection at any backend that balances by load. Those of 0.7.0
+// ask only its bucket's owner and candidate.
+static inline bool agent_passes_anywhere(const struct agent *a)
+{
+	return __atomic_load_n(&a->passes_anywhere, __ATOMIC_RELAXED);
 }
 
 // Returns the SNAT state as const. `const` does not reach through the agent's pointers, so the stages that only decide

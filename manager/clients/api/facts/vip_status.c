@@ -328,10 +328,12 @@ json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_conf
 {
 	char ports[ENDPOINT_PORTS_BYTES];
 	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(state, &vip->vip), e->protocol, e->port);
-	return json_pack("{s:s, s:s, s:i, s:s, s:i, s:s*, s:o*, s:o*, s:o*, s:o*, s:[]}", "name", e->name, "protocol",
-	                 protocol_name(e->protocol), "port", e->port, "ports", endpoint_ports_format(e, ports), "n_dips",
-	                 (int)e->n_dips, "balance", e->balance == BALANCE_LOAD ? "load" : NULL, "min_backends",
-	                 e->min_backends != 0 ? json_integer(e->min_backends) : NULL, "probe",
+	return json_pack("{s:s, s:s, s:i, s:s, s:i, s:s*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:[]}", "name", e->name,
+	                 "protocol", protocol_name(e->protocol), "port", e->port, "ports", endpoint_ports_format(e, ports),
+	                 "n_dips", (int)e->n_dips, "balance", e->balance == BALANCE_LOAD ? "load" : NULL, "min_backends",
+	                 e->min_backends != 0 ? json_integer(e->min_backends) : NULL, "max_connections",
+	                 e->max_connections != 0 ? json_integer(e->max_connections) : NULL, "max_client_connections",
+	                 e->max_client_connections != 0 ? json_integer(e->max_client_connections) : NULL, "probe",
 	                 e->probe.type != PROBE_NONE ? make_probe(&e->probe) : NULL, "verdict",
 	                 state->has_cluster ? make_verdict(state, vip, e) : NULL, "generations",
 	                 has_generations(h, e) ? sum_generations(vip, h) : NULL, "dips");

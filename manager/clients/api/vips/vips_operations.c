@@ -150,6 +150,7 @@ static const struct shape shapes[] = {
 	  "The VM that has the whole VIP." },
 	{ "VipEndpoint",
 	  "{name: string, protocol: string, port: integer, ports: string, n_dips: integer, balance?: 'load', "
+	  "max_connections?: integer, max_client_connections?: integer, "
 	  "min_backends?: integer, probe?: VipProbe, verdict?: VipVerdict, generations?: VipGenerations, dips: "
 	  "[VipEndpointDip]}",
 	  "The state of an endpoint." },

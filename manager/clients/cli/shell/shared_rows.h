@@ -76,6 +76,10 @@
 	OPTION("--balance", "hash|load", VALUE_TEXT, \
 	       "with load, a busy backend passes new TCP connections to one that has fewer (default: hash)", \
 	       .presence = (presence_)), \
+	OPTION("--max-connections", "N", VALUE_NUMBER, "the most open TCP connections of each backend", \
+	       .presence = (presence_)), \
+	OPTION("--max-client-connections", "N", VALUE_NUMBER, \
+	       "the most open TCP connections of one client address at each backend", .presence = (presence_)), \
 	OPTION("--min-backends", "N", VALUE_NUMBER, \
 	       "backups get new connections while fewer other backends are eligible (default: 1)", .presence = (presence_))
 #define OPTIONS_FAILOVER(presence_) \

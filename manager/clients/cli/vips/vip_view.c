@@ -261,6 +261,17 @@ static void print_down(const json_t *endpoints, const json_t *status)
 		puts("\nthe VIP is withdrawn: no mux announces it until a backend is back");
 }
 
+static void print_limits(const json_t *endpoints)
+{
+	json_auto_t *rows = json_array();
+	for (size_t i = 0; i < json_array_size(endpoints); i++) {
+		json_t *e = json_array_get(endpoints, i);
+		if (json_given(e, "max_connections") != nullptr || json_given(e, "max_client_connections") != nullptr)
+			json_array_append(rows, e);
+	}
+	print_paragraph("ENDPOINT=name <MAX-CONNECTIONS <MAX-CLIENT-CONNECTIONS", json_incref(rows));
+}
+
 static void print_backups(const json_t *endpoints)
 {
 	for (size_t i = 0, n = 0; i < json_array_size(endpoints); i++) {
@@ -354,6 +365,7 @@ void vip_view_print(const json_t *status)
 		print_dips(endpoints, json_object_get(status, "traffic"));
 		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN",
 		                collect_endpoint_rows(endpoints, "probe"));
+		print_limits(endpoints);
 		print_down(endpoints, status);
 		print_backups(endpoints);
 		print_generations(endpoints);

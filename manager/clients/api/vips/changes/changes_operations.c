@@ -32,6 +32,10 @@
 #define ARGS_BALANCE                                                                                                \
 	ARG("balance", ARG_WORD, IN_BODY, "As in an endpoint's document. Among several, only those of TCP get `load`.", \
 	    .shape = "'hash'|'load'"),                                                                                  \
+		ARG("max_connections", ARG_NUMBER, IN_BODY, "As in a TCP endpoint's document.", .least = 1,                 \
+	        .most = 100'000'000),                                                                                   \
+		ARG("max_client_connections", ARG_NUMBER, IN_BODY, "As in a TCP endpoint's document.", .least = 1,          \
+	        .most = 100'000'000),                                                                                   \
 		ARG("min_backends", ARG_NUMBER, IN_BODY, "As in an endpoint's document.", .least = 1,                       \
 	        .most = LIMIT_DIPS_PER_ENDPOINT)
 

@@ -26,6 +26,8 @@ static const struct vip_option {
 	{ .name = "self_source" },
 	{ .name = "assign_address" },
 	{ .name = "balance", .is_of_endpoint = true, .prefers_tcp = true },
+	{ .name = "max_connections", .is_of_endpoint = true, .prefers_tcp = true },
+	{ .name = "max_client_connections", .is_of_endpoint = true, .prefers_tcp = true },
 	{ .name = "min_backends", .is_of_endpoint = true },
 };
 

@@ -213,6 +213,12 @@ export class Form extends SchemaForm {
     return (hasBalance || hasMinimum) && h("div.inputs", {},
       hasBalance && this.select("Balance", `${path}.balance`, endpoint.balance ?? "hash", BALANCES, (balance) =>
         change(withFields(endpoint, { balance: balance === "hash" ? "" : balance }))),
+      (hasBalance || endpoint.max_connections) && this.input("Limit of each backend", `${path}.max_connections`,
+        endpoint.max_connections, (text) => change(withFields(endpoint, { max_connections: numberOf(text) })),
+        { inputmode: "numeric", placeholder: "No limit" }, "connections"),
+      (hasBalance || endpoint.max_client_connections) && this.input("Limit of each client", `${path}.max_client_connections`,
+        endpoint.max_client_connections, (text) => change(withFields(endpoint, { max_client_connections: numberOf(text) })),
+        { inputmode: "numeric", placeholder: "No limit" }, "connections at each backend"),
       hasMinimum && this.input("Backups serve below", `${path}.min_backends`, endpoint.min_backends,
         (text) => change(withFields(endpoint, { min_backends: numberOf(text) })),
         { inputmode: "numeric", placeholder: 1 }, "eligible backends"));
