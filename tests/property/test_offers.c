@@ -152,7 +152,8 @@ static double measure_p99_us(uint32_t n, uint32_t n_slow, double slowdown, doubl
 	for (uint32_t i = 0; i < N_RUNS; i++) {
 		(void)run(per_s, N_REQUESTS, policy);
 		qsort(site.times_us, site.n_times, sizeof *site.times_us, compare_times);
-		sum_us += (double)site.times_us[site.n_times * 99 / 100];
+		const uint64_t p99_us = site.times_us[site.n_times * 99 / 100];
+		sum_us += (double)p99_us;
 	}
 	return sum_us / N_RUNS;
 }

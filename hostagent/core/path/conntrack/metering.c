@@ -326,12 +326,11 @@ void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref clien
 	             (struct failed_attempt){ .outcome = outcome, .credibility = credibility, .begun = a->now });
 }
 
-void metering_on_syn_over_limit(struct agent *a, uint16_t number)
+void metering_on_syn_over_limit(struct agent *a, uint16_t meter)
 {
-	struct meter *meter = &a->meters->items[number];
-	meter->counts.begun++;
-	meter->counts.outcomes[TRAFFIC_LIMITED]++;
-	backend_load_skip_refusal(&meter->load, false);
+	a->meters->items[meter].counts.begun++;
+	a->meters->items[meter].counts.outcomes[TRAFFIC_LIMITED]++;
+	backend_load_skip_refusal(&a->meters->items[meter].load, false);
 }
 
 void metering_on_ack_over_limit(struct agent *a, const struct flow_entry *e)
@@ -393,7 +392,9 @@ static void join_adopted(struct agent *a, const struct flow_entry *e)
 
 void metering_review(struct agent *a, const struct flow_entry *e)
 {
-	if (a->meters != nullptr && limits_exist(a))
+	if (a->meters == nullptr)
+		return;
+	if (limits_exist(a))
 		join_adopted(a, e);
 	if (metering_meter_of(a, e) != METER_NONE)
 		limits_follow(a, e, false);

@@ -98,8 +98,8 @@ START_TEST(a_limit_is_exact_for_a_client_that_reconnects_at_once)
 		set_limit(&plain, is_of_client);
 		set_limit(&cached, is_of_client);
 		flow_cache_review(rig.cache);
-		for (uint16_t i = 0; i < countof(ends); i++)
-			compete_for_one_place(1000 + 10 * i, ends[i]);
+		for (size_t i = 0; i < countof(ends); i++)
+			compete_for_one_place((uint16_t)(1000 + 10 * i), ends[i]);
 		cached.agent.news.has_caught_up = false;
 		ck_assert(step(&(struct talk){ 1, 2000, IP_PROTO_TCP, .script = "S" }));
 		end_without_comparing();
