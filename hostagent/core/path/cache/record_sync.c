@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 
 #include "common/bpf/cache/punt_counts.h"
+#include "hostagent/core/flows/delivered.h"
 #include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/open.h"
@@ -402,14 +403,21 @@ static bool read_tuple(struct agent *a, const void *local, be16 local_port, cons
 	return true;
 }
 
-// Reads the record of a flow that has begun at another DIP of this host than the one that a mux has chosen now. Only a
-// pass over the dirty records finds it. One pass does for all packets that the worker has received before it.
+// Reads the record of a flow that has begun at another DIP of this host than the one that a mux has chosen now. Unless
+// the flow has an entry, only a pass over the dirty records finds it. One pass does for all packets that the worker has
+// received before it.
 static void read_flow_of_other_dip(struct agent *a, const struct cache_key *of_client)
 {
-	if (a->news.has_caught_up || reach_find_flow(a, of_client) != nullptr)
-		return;
-	a->news.has_caught_up = true;
-	record_sync_catch_up(a);
+	const struct flow_entry *flow = reach_find_flow(a, of_client);
+	if (flow != nullptr) {
+		const struct shared_tuple tuple = flow_delivered_tuple(&a->flows, flow);
+		const int place = record_table_find(a->records, &tuple);
+		if (place != NO_RECORD)
+			read_record(a, (uint32_t)place);
+	} else if (!a->news.has_caught_up) {
+		a->news.has_caught_up = true;
+		record_sync_catch_up(a);
+	}
 }
 
 // Reads the dirty records before the worker chooses by load, because the filters carry the ends of connections.
