@@ -319,12 +319,8 @@ START_TEST(a_flow_that_the_filters_have_opened_follows_an_answer_from_another_po
 	end_without_comparing();
 }
 
-// A mux that is ahead of the agent may send a repeated SYN to the host's other DIP.
-START_TEST(with_two_dips_of_an_endpoint_the_filters_open_only_the_flows_of_their_own_buckets)
+static void list_both_vms(void)
 {
-	enum { N_SYNS = 200 };
-	begin();
-	CHANGE(fixture_cluster());
 	for (int i = 0; i < 2; i++) {
 		struct vip_config *vip = test_empty_vip(addr(VIP));
 		struct endpoint *e = test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, backend(), 8080);
@@ -333,6 +329,35 @@ START_TEST(with_two_dips_of_an_endpoint_the_filters_open_only_the_flows_of_their
 			(struct endpoint_dip){ .dip = test_addr(addr("10.1.1.12")), .port = 8080, .weight = e->dips[0].weight };
 		fixture_change(i == 0 ? &plain : &cached, test_put_valid_vip(vip));
 	}
+}
+
+// The muxes send a connection's packets to its owner, which may have passed it to its neighbor.
+START_TEST(a_packet_for_another_dip_sees_the_handshake_that_the_filters_have_carried)
+{
+	struct talk t = { 1, 1000, IP_PROTO_TCP, .script = "Ss" };
+	begin();
+	list_both_vms();
+	warm_both_ports();
+	ck_assert(step(&t));
+	record_sync_catch_up(&cached.agent);
+	ck_assert(step(&t) && totals.n_left == 0);
+	struct test_frame ack = make(&t, false, TCP_ACK, 0);
+	const uint32_t dst_offset = is_ip6 ? 24 : 16;
+	const struct ip_addr other = test_addr(addr("10.1.1.12"));
+	memcpy(test_data(&ack) + ETH_BYTES + dst_offset, other.bytes + (is_ip6 ? 0 : 12), is_ip6 ? 16 : 4);
+	test_fix_checksums(&ack);
+	ck_assert(send_to_both(ack, false));
+	ck_assert_uint_eq(cached.agent.counters.handshakes_split, 0);
+	end_without_comparing();
+}
+
+// A mux that is ahead of the agent may send a repeated SYN to the host's other DIP.
+START_TEST(with_two_dips_of_an_endpoint_the_filters_open_only_the_flows_of_their_own_buckets)
+{
+	enum { N_SYNS = 200 };
+	begin();
+	CHANGE(fixture_cluster());
+	list_both_vms();
 	for (uint32_t port = 1; port <= N_SYNS; port++)
 		run_whole((struct talk){ 1, (uint16_t)port, IP_PROTO_TCP, .script = "S" });
 	ck_assert(totals.n_carried > N_SYNS / 4 && totals.n_left > N_SYNS / 4);
@@ -465,6 +490,7 @@ START_TEST(the_next_agent_gets_the_report_of_a_vms_flow)
 int main(void)
 {
 	const TTest *const tests[] = { a_carried_packet_goes_to_the_vm_as_from_its_gateway,
+		                           a_packet_for_another_dip_sees_the_handshake_that_the_filters_have_carried,
 		                           no_other_vm_and_not_the_machine_can_send_by_a_vms_permit_or_entry,
 		                           a_floating_ip_and_the_dip_itself_are_carried_in_both_directions,
 		                           only_a_direct_vip_is_carried_without_a_tunnel,
