@@ -453,6 +453,9 @@ static int validate_balance(const struct vip_config *vip, const struct endpoint 
 {
 	if (e->affinity_timeout_s != 0 && e->affinity == AFFINITY_NONE)
 		return error_set(err, ERR_INVALID, "affinity_timeout_s: needs `affinity: client`");
+	if (e->protocol != PROTOCOL_TCP && (e->max_connections | e->max_client_connections) != 0)
+		return error_set(err, ERR_INVALID, "%s: needs protocol \"tcp\", because only connections can be counted",
+		                 e->max_connections != 0 ? "max_connections" : "max_client_connections");
 	if (e->balance != BALANCE_LOAD)
 		return 0;
 	if (e->protocol != PROTOCOL_TCP)

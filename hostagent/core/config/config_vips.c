@@ -58,6 +58,7 @@ static void count_endpoint(struct config_build *b, const struct agent_service *s
 	else if (!e->as_is)
 		count_user(b, e, by);
 	b->config->n_as_is += e->as_is ? (uint32_t)by : 0;
+	b->config->n_limited += e->has_limits ? (uint32_t)by : 0;
 	config_count_service(b, service, by);
 	if (!is_main)
 		return;
@@ -121,6 +122,7 @@ static void count_dips(struct config_build *b, const struct vip_config *config, 
 		e.balances_load = endpoint->balance == BALANCE_LOAD;
 		const bool is_instance = endpoint_dip_is_instance(endpoint, dip);
 		e.has_priorities = is_instance || is_fenced;
+		e.has_limits = (endpoint->max_connections | endpoint->max_client_connections) != 0;
 		if (access == NULL)
 			access = access_of(b, endpoint, by);
 		const struct agent_service service = { .endpoint = e,

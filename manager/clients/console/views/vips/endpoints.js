@@ -92,6 +92,7 @@ function dipTable(status, endpoint) {
   /** @param {Endpoint["dips"][number]} row */
   const drainsOf = ({ drain }) => (drain ? [{ ...drain, vip: drain.of === "all" ? null : vip }] : []);
   const loadOf = loadMeters(status, endpoint);
+  const most = endpoint.max_connections;
   const repeated = new Set(endpoint.dips.filter(({ dip }, i) => dip === endpoint.dips[i + 1]?.dip).map(({ dip }) => dip));
   /** Whether the endpoint has this address at several ports. @param {{dip: string}} row */
   const isInstance = ({ dip }) => repeated.has(dip);
@@ -103,7 +104,8 @@ function dipTable(status, endpoint) {
       row.probe && h("small", {}, `Probe: ${row.probe.text}`)]],
     ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
     ["Share", (row) => meter(now(row, "share")), "number minor"],
-    ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],
+    ["Open", (row) => [count(counts.of(row.dip)?.open), most && h("small", {}, `of ${count(most)}`)], "number minor"],
+    Boolean(most ?? endpoint.max_client_connections) && ["Over a limit", (row) => count(counts.of(row.dip)?.limited), "number"],
     loadOf && ["Load", (row) => loadOf(row.dip).load, "number"],
     loadOf && ["Passed on", (row) => loadOf(row.dip).passed, "number minor"],
     loadOf && ["Taken", (row) => loadOf(row.dip).taken, "number minor"],
