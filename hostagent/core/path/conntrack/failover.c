@@ -69,12 +69,15 @@ enum backend_mode failover_find_mode(const struct agent *a, const struct flow_tu
 	return mode;
 }
 
-be16 failover_choose_instance(const struct agent *a, const struct flow_tuple *t, uint64_t hash)
+be16 failover_choose_instance(const struct agent *a, const struct flow_tuple *t, uint64_t hash, be16 preferred)
 {
 	const struct passive_run run = find_entries(a, t);
 	uint32_t total = 0;
-	for (const struct passive_backend *b = run.first; b != run.end; b++)
+	for (const struct passive_backend *b = run.first; b != run.end; b++) {
+		if (preferred != 0 && b->instance_port == preferred && b->share != 0)
+			return preferred;
 		total += b->share;
+	}
 	uint32_t place = hash_reduce(hash, total);
 	for (const struct passive_backend *b = run.first; b != run.end; b++) {
 		if (place < b->share)

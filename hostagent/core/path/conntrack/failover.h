@@ -45,8 +45,8 @@ static inline bool failover_is_muted(const struct agent *a, const struct flow_en
 }
 
 // Returns the port of the instance that gets a new flow with this hash. That is t->dip_port if the address has no
-// instances. The tuple needs no remote.
-be16 failover_choose_instance(const struct agent *a, const struct flow_tuple *t, uint64_t hash);
+// instances. The port `preferred`, which may be 0, wins while its instance serves. The tuple needs no remote.
+be16 failover_choose_instance(const struct agent *a, const struct flow_tuple *t, uint64_t hash, be16 preferred);
 
 // Returns true if new flows to the tuple's endpoint and DIP may go to another port than t->dip_port.
 bool failover_has_other_instance(const struct agent *a, const struct flow_tuple *t);

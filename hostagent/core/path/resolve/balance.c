@@ -7,7 +7,7 @@
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/resolve/affinity.h"
-#include "hostagent/core/path/resolve/target.h"
+#include "hostagent/core/path/resolve/instance.h"
 
 #include "hostagent/core/path/packet/read_only.h"
 
@@ -89,10 +89,8 @@ static struct backend_load *read_load(const struct choice *c, struct addr_ref di
 
 static struct flow_tuple tuple_at(const struct choice *c, struct addr_ref dip)
 {
-	struct flow_tuple t = packet_tuple(c->packet, FLOW_INBOUND);
-	t.dip = dip;
-	t.dip_port = target_find(c->agent, c->packet, dip).dip_port;
-	return t;
+	const struct packet_target target = target_find(c->agent, c->packet, dip);
+	return instance_choose(c->agent, c->packet, dip, &target);
 }
 
 static enum limit_room find_room(const struct choice *c, struct addr_ref dip)

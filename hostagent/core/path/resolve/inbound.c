@@ -6,6 +6,7 @@
 #include "hostagent/core/path/conntrack/syn_acks.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/resolve/chain.h"
+#include "hostagent/core/path/resolve/instance.h"
 #include "hostagent/core/path/resolve/moves.h"
 #include "hostagent/core/path/resolve/plain.h"
 #include "hostagent/core/path/resolve/resolve.h"
@@ -185,17 +186,11 @@ static HOT_PATH bool plan_flow(const struct agent *a, const struct packet *p, st
 	return true;
 }
 
-// Chooses the instance of the DIP for a new flow, by a hash that a restart and the muxes' buckets have no part in.
-// Returns false if the backend is fenced.
+// Chooses the instance of the DIP for a new flow. Returns false if the backend is fenced.
 COLD_PATH static bool choose_instance(const struct agent *a, const struct packet *p, const struct decision *d,
                                       const struct packet_target *target, struct packet_target *ret_target)
 {
-	struct flow_tuple t = packet_tuple(p, FLOW_INBOUND);
-	t.dip = d->dip;
-	t.dip_port = target->dip_port;
-	const uint64_t seed = target->endpoint->keeps_clients ? 0 : p->ip.src_port;
-	const uint64_t hash = hash_mix64(hash_bytes(packet_src(p), p->ip.is_ip6 ? IP6_ADDR_BYTES : sizeof(be32), seed));
-	t.dip_port = failover_choose_instance(a, &t, hash);
+	const struct flow_tuple t = instance_choose(a, p, d->dip, target);
 	*ret_target = target_at(a, p, d->dip, target->endpoint, t.dip_port);
 	const bool begins_flow = p->ip.protocol != IP_PROTO_TCP || tcp_is_syn(p->ip.tcp_flags);
 	return !begins_flow || failover_mode(a, &t) != MODE_FENCED;
