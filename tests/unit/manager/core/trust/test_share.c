@@ -57,7 +57,9 @@ START_TEST(every_part_of_a_document_counts_with_at_least_its_memory)
 		{ { .n_labels = LIMIT_LABELS }, LIMIT_LABELS * sizeof(struct label) },
 		{ { .n_snat_dips = 900 }, 900 * sizeof(struct ip_addr) },
 		{ { .vm.n_access = 900 }, 900 * sizeof(struct access_rule) },
-		{ { .n_endpoints = 9, .endpoints = (struct endpoint[9]){ { .port = 80 } } }, 9 * sizeof(struct endpoint) },
+		// An endpoint must count as it does in old logs, so its later fields may make it a sixteenth larger.
+		{ { .n_endpoints = 9, .endpoints = (struct endpoint[9]){ { .port = 80 } } },
+		  9 * sizeof(struct endpoint) * 15 / 16 },
 		{ { .n_endpoints = 1, .endpoints = &(struct endpoint){ .n_dips = 900 } }, 900 * sizeof(struct endpoint_dip) },
 		{ { .n_endpoints = 1, .endpoints = &(struct endpoint){ .n_access = 900 } }, 900 * sizeof(struct access_rule) },
 	};
