@@ -117,6 +117,7 @@ SUBPROGRAM enum punt_reason choose_dip(__u32 at, __u32 bucket_shift, const struc
 	__u32 index = owner / 2;
 	__u32 hint = 0;
 	__u32 pinned = 0;
+	dst->is_of_endpoint = true;
 	dst->had_others = owner & BUCKET_HAD_OTHERS;
 	if (dst->had_others)
 		pinned = follow_pin(info, is_ip6, &hint);

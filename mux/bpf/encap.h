@@ -73,16 +73,13 @@ static __always_inline enum punt_reason find_tunnel_dst(const struct cache_entry
 	return choose_dip(e->table, e->bucket_shift, info, p->is_ip6, ret_dst);
 }
 
-// Returns true unless the packet continues a TCP connection of an endpoint, whose owner is beyond doubt. Any other
-// packet may open a flow, which only a tunnel may do, or has a mark for its agent.
-static __always_inline bool needs_tunnel(const struct cache_entry *e, const struct encap_context *ctx)
+// Returns 0 only if the packet continues a TCP connection of an endpoint, whose owner is beyond doubt. Any other packet
+// may open a flow, which only a tunnel may do, or has a mark for its agent. Branches would cost Linux 5.10 too much.
+static __always_inline __u32 needs_tunnel(const struct encap_context *ctx)
 {
 	const struct tunnel_dst *dst = &ctx->tunnel.dst;
-	if (ctx->kind != KIND_FLOW || ctx->packet.protocol != IPPROTO_TCP || (ctx->flow.flags & TCP_SYN) != 0)
-		return true;
-	if (e->table == 0 || e->bucket_shift == CACHE_BY_LEASE || dst->mark != 0 || dst->had_others)
-		return true;
-	return is_own(&ctx->packet.src);
+	const __u32 may_open = (ctx->kind ^ KIND_FLOW) | (ctx->packet.protocol ^ IPPROTO_TCP) | (ctx->flow.flags & TCP_SYN);
+	return may_open | dst->mark | dst->had_others | (dst->is_of_endpoint ^ 1) | settings.is_dedicated;
 }
 
 // Chooses the tunnel's destination for a packet that the entry's access list allows.
@@ -104,10 +101,8 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 		return reason;
 	if (ctx->segment_bytes != 0 && !can_mark_large_frame(p, ctx->tunnel.dst.mark))
 		return PUNT_LARGE_FRAME;
-	if (!settings.is_dedicated) {
-		ctx->needs_tunnel |= needs_tunnel(e, ctx);
+	if (!settings.is_dedicated)
 		return PUNT_NONE;
-	}
 	ctx->tunnel.gateway = find_gateway_of_flow(&info->key, p->is_ip6, e->bucket_shift == CACHE_TO_VM);
 	return ctx->tunnel.gateway != 0 ? PUNT_NONE : PUNT_NO_GATEWAY;
 }
@@ -371,15 +366,6 @@ static __always_inline enum punt_reason measure_for_encap(struct frame f, struct
 	return ctx->kind == KIND_FLOW ? PUNT_HEADER : PUNT_NONE;
 }
 
-// Returns true if a rule may route this frame by its mark, if it has come back from this machine's agent, or if it
-// would pass for a probe.
-static __always_inline bool keeps_tunnel(struct frame f, const struct packet *p)
-{
-	if (!f.is_xdp && (f.skb->mark != 0 || f.skb->tc_index == NEEDS_TUNNEL))
-		return true;
-	return read_ttl(f, ETH_BYTES, p->is_ip6) <= MAC_PROBE_TTL;
-}
-
 // Encapsulates, drops or punts a packet by the flow cache. Call it after encap_context_init.
 // Only VIPs have entries, so the caller need not know whether the packet is for one.
 static __always_inline enum encap_result encap_by_cache(struct frame f, struct encap_context *ctx)
@@ -393,13 +379,19 @@ static __always_inline enum encap_result encap_by_cache(struct frame f, struct e
 	ctx->now_ns = coarse_now_ns();
 	ctx->place = NO_PLACE;
 	ctx->budget = (struct budget){};
-	ctx->needs_tunnel = settings.is_dedicated | keeps_tunnel(f, &ctx->packet);
 	enum encap_result result = decide_encap(ctx);
 	if (result == STRAY)
 		return ends_traceroute(f, &ctx->packet) ? punt(ctx, PUNT_NO_ENTRY) : drop_stray(ctx, f.is_xdp);
 	if (!f.is_xdp && ctx->budget.limits != 0)
 		result = apply_limits(ctx);
-	if (result == ENCAPSULATED && !ctx->needs_tunnel)
+	if (result != ENCAPSULATED)
+		return result;
+	const uint64_t *client = ctx->flow.key.src;
+	ctx->needs_tunnel = needs_tunnel(ctx);
+	if (ctx->needs_tunnel == 0)
+		ctx->needs_tunnel = f.is_xdp ? keeps_tunnel_by_xdp(f.xdp, client[0], client[1])
+		                             : keeps_tunnel_by_tc(f.skb, client[0], client[1]);
+	if (ctx->needs_tunnel == 0)
 		result = f.is_xdp ? forward_by_xdp(f.xdp, ctx) : forward_by_tc(f.skb, ctx);
 	if (result != ENCAPSULATED)
 		return result;

@@ -74,6 +74,25 @@ static __always_inline const struct mac_peer *find_server(__u64 start, __u64 end
 	return find_peer(mac_key_of_server((const __u64[]){ start, end }));
 }
 
+// Returns true if a packet from this client is the machine's own, or would pass for a probe.
+static __always_inline bool keeps_tunnel(struct frame f, __u64 client_start, __u64 client_end)
+{
+	const uint64_t words[] = { client_start, client_end };
+	const struct shared_addr client = addr_of_words(words);
+	return is_own(&client) || read_ttl(f, ETH_BYTES, cache_addr_is_ip6(words)) <= MAC_PROBE_TTL;
+}
+
+// Also returns true if a rule may route the frame by its mark, or if it has come back from this machine's agent.
+__noinline int keeps_tunnel_by_tc(struct __sk_buff *skb, __u64 client_start, __u64 client_end)
+{
+	return skb->mark != 0 || skb->tc_index == NEEDS_TUNNEL || keeps_tunnel(TC_FRAME(skb), client_start, client_end);
+}
+
+__noinline int keeps_tunnel_by_xdp(struct xdp_md *xdp, __u64 client_start, __u64 client_end)
+{
+	return keeps_tunnel(XDP_FRAME(xdp), client_start, client_end);
+}
+
 static __always_inline bool is_probe_due(const struct mac_path *path, bool is_large, __u32 now_ms)
 {
 	if (path->n_unanswered == 0)

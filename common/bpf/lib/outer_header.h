@@ -8,8 +8,9 @@
 struct tunnel_dst {
 	alignas(8) struct shared_addr to;
 	__u32 mark;
-	__u16 had_others;
-	__u16 is_pinned;
+	__u8 had_others;
+	__u8 is_pinned;
+	__u8 is_of_endpoint; // a bucket table has chosen it
 };
 
 struct tunnel {
