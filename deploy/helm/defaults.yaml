@@ -7,6 +7,7 @@ prefer: { name: true }
 on-failover: { words: ["keep", "close"] }
 self-source: { words: ["link-local", "vip"] }
 drain: { least: 1, most: 2592000 }
+after-drain: { words: ["keep", "close"] }
 when-all-down: { words: ["send", "refuse", "withdraw"] }
 when-no-endpoint: { words: ["drop", "refuse"] }
 idle-tcp: { least: 10, most: 2592000 }
