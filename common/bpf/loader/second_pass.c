@@ -2,11 +2,12 @@
 
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/text.h"
 #include "common/io/os/scoped.h"
 
 enum { LINKS_BELOW_MAX = 4, SOCKET_LINE_BYTES = 256 };
-enum { COLUMN_PROTOCOL = 3, COLUMN_LINK };
+enum { COLUMN_LINK = 5 }; // counted from 1; the protocol stands before it
 
 static const char all_protocols[] = "0003"; // ETH_P_ALL
 
@@ -28,16 +29,16 @@ bool second_pass_lists_capture(FILE *sockets, uint32_t uplink, bool is_promiscuo
 	char of_uplink[sizeof "4294967295"];
 	text_format(of_uplink, sizeof of_uplink, "%u", uplink);
 	while (fgets(line, sizeof line, sockets) != nullptr) {
-		const char *columns[COLUMN_LINK + 1];
-		char *rest = nullptr;
-		for (int i = 0; i <= COLUMN_LINK; i++)
-			columns[i] = strtok_r(i == 0 ? line : nullptr, " ", &rest);
-		if (columns[COLUMN_LINK] == nullptr)
+		struct list_reader columns = { .rest = line };
+		bool takes_all = false;
+		while (list_next(&columns) && columns.n_items < COLUMN_LINK)
+			takes_all = strcmp(columns.item, all_protocols) == 0;
+		if (columns.n_items < COLUMN_LINK)
 			continue;
 		// libpcap turns promiscuous mode on before its socket names a protocol.
-		if (is_promiscuous && strcmp(columns[COLUMN_LINK], of_uplink) == 0)
+		if (is_promiscuous && strcmp(columns.item, of_uplink) == 0)
 			return true;
-		if (strcmp(columns[COLUMN_LINK], "0") == 0 && strcmp(columns[COLUMN_PROTOCOL], all_protocols) == 0)
+		if (takes_all && strcmp(columns.item, "0") == 0)
 			return true;
 	}
 	return false;
