@@ -27,7 +27,7 @@ class ByLoad(SurvivalTest):
 
     def test_new_backends_catch_up_and_their_passed_connections_survive(self):
         old, new = [self.backends[0], self.backends[2]], self.backends[4:]
-        self.use(old)
+        self.use(old, *Load.PATIENT)  # a client's first connections are silent until it has opened the last one
         first = self.load(600, 0, *QUIET)
         self.change(old + new)
         eventually(lambda: self.newcomers() >= set(new), "the new backends get connections")

@@ -65,9 +65,9 @@ class SurvivalTest(TrafficTest):
     def endpoints(self, backends):
         return [endpoint(backends, port=PORT, dip_port=self.dip_port), endpoint(backends, port=PORT, dip_port=self.dip_port, protocol="udp", name="udp")]
 
-    def use(self, backends):
+    def use(self, backends, *more):
         """Servers in all backends; the VIP has these, and is announced."""
-        self.serve(self.backends)
+        self.serve(self.backends, *more)
         self.apply(*self.endpoints(backends), **self.fields)
 
     def change(self, backends):
