@@ -16,6 +16,7 @@ from kubernetes.case import CLASS, KubernetesTest
 NEWEST = max(pathlib.Path(REPOSITORY, "tests/released").glob("*/kubernetes.json"), key=lambda path: [int(part) for part in path.parent.name.split(".")])
 CLUSTER_UID = "CLUSTER-UID"  # stands for the UID of the namespace kube-system, which is in the labels of each VIP
 NEW_DRAIN_S = {30 * 86400: 3600}  # the release's default for TCP, and today's. No annotation of the recording has that value
+AFFINITY_TIMEOUT_S = 10800  # Kubernetes' default for timeoutSeconds, which the release ignored
 
 
 class Released(KubernetesTest):
@@ -58,6 +59,9 @@ class Released(KubernetesTest):
             return
         for vip in released["vips"]:
             vip["drain_s"] = NEW_DRAIN_S.get(vip["drain_s"], vip["drain_s"])
+            for endpoint in vip.get("endpoints", []):
+                if endpoint.get("affinity") == "client":
+                    endpoint.setdefault("affinity_timeout_s", AFFINITY_TIMEOUT_S)
         self.maxDiff = None
         self.assertEqual(now["objects"], released["objects"])
         self.assertEqual(now["vips"], released["vips"])
