@@ -16,7 +16,7 @@ SHAPES = {
         {"vip": "2001:db8:5:50::", "tenant": TENANT, "vm": {"dip": "2001:db8:1:1::11", "as_is": True}},
         {"name": "kept", "tenant": TENANT, "family": "ipv4", "reserved": True},
         *({"vip": "203.0.113.21", "tenant": TENANT, "endpoints": [{**ENDPOINT, **fields}]} for fields in (
-            {"probe": {"type": "https"}}, {"probe": {"type": "udp"}}, {"probe": {"type": "grpc"}},
+            {"probe": {"type": "https"}}, {"probe": {"type": "udp"}}, {"probe": {"type": "grpc"}}, {"affinity": "client"},
             *({"dips": [{**ENDPOINT["dips"][0], "probe": {"type": name}}]} for name in ("https", "udp", "grpc")),
             {"port": None, "ports": "80-81", "dips": [{"dip": "10.1.1.11"}]})),
         {"vip": "203.0.113.21", "tenant": TENANT, "serve": "holder", "endpoints": [ENDPOINT]},
