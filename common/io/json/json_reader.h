@@ -15,7 +15,7 @@
 #include "common/model/retired_keys.h"
 
 #define JSON_PATH_BYTES 160
-#define JSON_FIELDS_MAX 32
+#define JSON_FIELDS_MAX 48
 
 struct json_reader {
 	json_t *object;
