@@ -65,11 +65,12 @@ static struct cache_counts *kernel_counts(void)
 	return test_cache_counts(&memory, entry(), 1);
 }
 
-// The filters have carried so many packets of 100 bytes.
+// The filters have carried so many packets of 100 bytes, in IPv4 tunnels.
 static void carry(uint32_t n_packets)
 {
 	kernel_counts()->packets += n_packets;
 	kernel_counts()->bytes += 100ull * n_packets;
+	memory.cpus[0].outer_bytes += (uint64_t)ENCAP_BYTES * n_packets;
 }
 
 static bool leads_to(char letter)

@@ -228,10 +228,10 @@ static const struct step story[] = {
 };
 #define N_STEPS (sizeof story / sizeof *story)
 
-// These make a new secret each time, or need one, or need a lease or muxes. The test of commands revokes tokens.
+// These make a new secret each time, or need one, or need a lease or nodes. The test of commands revokes tokens.
 #define NOT_IN_STORY                                                                                               \
 	" access.create access.rotate access.revoke code.create session.create session.end token.create token.revoke " \
-	"snat.revoke vip.move "
+	"snat.revoke vip.move connection.close "
 
 START_TEST(the_story_has_every_changing_operation)
 {

@@ -117,8 +117,9 @@ static const char *const of_absent_objects[] = {
 	"server expel nobody --yes", "vip move nobody",
 };
 
-// These change the machine, its files or the managers themselves, or make a new secret each time.
+// These change the machine, its files or the managers themselves, make a new secret each time, or need agents.
 static const char *const not_tried[] = {
+	"connection close",
 	"init",
 	"join",
 	"rejoin",
