@@ -121,11 +121,11 @@ struct agent {
 	struct failover failover;
 	struct heard_notices notices;
 	struct self_source self_source;
+	bool passes_anywhere; // agent_passes_anywhere. Any thread may set it
 	struct stick_table sticks; // borrowed (conntrack/persistence.h)
 	bool has_outside_remotes[AGENT_PORTS_MAX][2]; // by family: `direct` has had a remote beyond `snat.never`
 	struct direct_table direct;
 	struct silent_candidates silent_candidates;
-	bool passes_anywhere; // agent_passes_anywhere. Any thread may set it
 	struct mono_time chain_flooded_until[TOKEN_SHARES]; // conntrack/chain_limit.h
 	uint32_t replaced_syn_acks[AGENT_REPLACED_SYN_ACKS]; // conntrack/syn_acks.h
 };

@@ -40,8 +40,8 @@ static void assert_punted_in_tunnel(struct test_frame original)
 	ck_assert(rig.verdict == TC_ACT_REDIRECT && rig.last.target.ifindex == RIG_PORT_PEER);
 	capture_read_headers(test_data(&out), out.len, &h);
 	ck_assert(h.n == 2 && test_checksums_ok(test_data(&out), out.len, nullptr));
-	ck_assert_mem_eq(h.ends[0].src, &ends[0], sizeof *ends);
-	ck_assert_mem_eq(h.ends[0].dst, &ends[1], sizeof *ends);
+	ck_assert(memcmp(h.ends[0].src, &ends[0], sizeof *ends) == 0);
+	ck_assert(memcmp(h.ends[0].dst, &ends[1], sizeof *ends) == 0);
 	ck_assert_mem_eq(test_data(&out) + out.len - n_bytes, test_data(&original) + ETH_BYTES, n_bytes);
 	rig.action = CACHE_UNWRAP;
 	rig_hand_back(&rig, &out);
