@@ -87,6 +87,7 @@ static bool connect_mux(uint32_t schema)
 	const struct conn_config config = { .address = cluster.managers[0].api,
 		                                .credentials = test_credentials("mux/mux1"),
 		                                .handler = &handler };
+	uv_update_time(&loop); // it has stood still while the commands ran
 	ck_assert_int_eq(conn_connect(&loop, &config, &node.conn, NULL), 0);
 	credentials_unref(config.credentials);
 	RUN_UNTIL(&loop, node.is_admitted || node.conn == NULL);
