@@ -33,8 +33,9 @@ class ByLoad(SurvivalTest):
         eventually(lambda: self.newcomers() >= set(new), "the new backends get connections")
         passed, pinned = self.grown("balance_passed"), self.grown("pins_sent")
         second = self.load(500, 0, *QUIET)
-        # The hash gives the new ones 250 of 500, give or take 11. With leastconn they would get all.
-        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 425, second.tcp)
+        # The hash gives the new ones 250 of 500, give or take 11. With leastconn they would get all. On a busy machine, owners keep some,
+        # because offers to a candidate pause while its answer is over 20 ms late.
+        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 375, second.tcp)
         eventually(lambda: passed() >= 35 and pinned() > 0, "the agents have counted the passed connections, and pinned those that last")
         self.lab.restart(self.path.hosts[old[0]], AGENT)
         self.lab.restart(self.muxes[1], "ananta-mux")
