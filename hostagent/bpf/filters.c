@@ -162,6 +162,10 @@ __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 		return TC_ACT_SHOT;
 	if (agent_takes(&p.dst))
 		return has_ports(&p) ? receive_bare(skb, &p) : punt_tunnel(skb, outcome);
+	if (skb->tc_index == MAY_RELAY) {
+		make_plain(skb);
+		return (int)bpf_redirect(skb->cb[0], 0);
+	}
 	if (is_nd(&p))
 		return copy_nd(skb, &p, agent_takes);
 	if (ip_protocol_is_tunnel(p.protocol) && is_own(&p.dst) && is_for_agent(skb, &p))

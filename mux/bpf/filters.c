@@ -35,6 +35,17 @@ static __always_inline bool mux_relays(const struct __sk_buff *skb, const struct
 	return skb->pkt_type == PACKET_HOST && is_relayed_address(words[0], words[1]);
 }
 
+// Only the agent knows all members that run on this machine. So its filter chooses first, and sends the rest to the mux.
+__noinline int relay_unless_local(struct __sk_buff *skb)
+{
+	const struct shared_summary *s = find_summary();
+	if (s == nullptr || !s->precedes_agent)
+		return to_program(skb);
+	skb->tc_index = MAY_RELAY;
+	skb->cb[0] = settings.port_peer;
+	return NOT_OURS;
+}
+
 // ---- The machine's interface ----
 
 // Neighbors' answers to the machine show the mux that it is connected (mux/core/segment/contact.h).
@@ -85,11 +96,14 @@ static __always_inline bool is_for_mux_alone(struct __sk_buff *skb, const struct
 static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_context *ctx)
 {
 	struct packet *p = &ctx->packet;
-	if (skb->pkt_type != PACKET_HOST || !encap_context_init(ctx))
-		return mux_takes(&p->dst) || mux_relays(skb, &p->dst) ? to_program(skb) : pass_to_machine(skb, p);
+	if (skb->pkt_type != PACKET_HOST || !encap_context_init(ctx)) {
+		if (mux_takes(&p->dst))
+			return to_program(skb);
+		return mux_relays(skb, &p->dst) ? relay_unless_local(skb) : pass_to_machine(skb, p);
+	}
 	const enum encap_result result = encap_by_cache(TC_FRAME(skb), ctx);
 	if (result == PUNTED && !mux_takes(&p->dst))
-		return mux_relays(skb, &p->dst) ? to_program(skb) : NOT_OURS;
+		return mux_relays(skb, &p->dst) ? relay_unless_local(skb) : NOT_OURS;
 	note_seen_by_tc(&ctx->flow, ctx->n_packets);
 	if (result == DROPPED)
 		return TC_ACT_SHOT;

@@ -20,6 +20,7 @@ enum {
 	WAS_TUNNELED = 0xa7e0, // a large frame for a VM, which Linux still marks as a tunnel
 	BY_MAC = 0xa740, // a mux has forwarded it without a tunnel, and this machine's mux has let it pass
 	NEEDS_TUNNEL = 0xa720, // such a packet, whose connection the agent does not know
+	MAY_RELAY = 0xa780, // the mux relays it unless the agent takes it. cb[0] has the index of the mux's veth
 	CHECKSUM_PROBE = 0xa760, // a copy of a VM's frame (hostagent/bpf/vm_offloads.h)
 };
 

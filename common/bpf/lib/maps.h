@@ -53,6 +53,7 @@ struct shared_summary {
 	__u16 hop_generation; // changes whenever a next hop may have changed
 	__u32 mux_generation; // changes whenever the sources whose tunnels an agent takes may have changed
 	__u32 second_pass; // enum shared_second_pass
+	__u32 precedes_agent; // of a mux: an agent's filter runs next, and passes on what is marked MAY_RELAY
 };
 
 enum { SHARED_PORT_BINS = 1021 };

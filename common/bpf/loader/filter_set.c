@@ -297,6 +297,14 @@ void filter_set_put_second_pass(struct filter_set *s, enum shared_second_pass pa
 	(void)write_summary(s); // an array refuses no update
 }
 
+void filter_set_put_precedes_agent(struct filter_set *s, bool precedes_agent)
+{
+	if (s->summary.precedes_agent == precedes_agent)
+		return;
+	s->summary.precedes_agent = precedes_agent;
+	(void)write_summary(s); // an array refuses no update
+}
+
 void filter_set_renew_hops(struct filter_set *s)
 {
 	s->summary.hop_generation++;

@@ -88,6 +88,9 @@ bool filter_set_note_filled(struct filter_set *s, enum shared_optional_map map);
 // Tells an agent's filters which delivered packets must enter the machine a second time.
 void filter_set_put_second_pass(struct filter_set *s, enum shared_second_pass packets);
 
+// Tells a mux's filters whether an agent's filter runs next, and gets the first choice of the packets for members.
+void filter_set_put_precedes_agent(struct filter_set *s, bool precedes_agent);
+
 // Makes a mux's filters learn their next hops again.
 void filter_set_renew_hops(struct filter_set *s);
 

@@ -61,6 +61,7 @@ struct shared_uplink {
 	const struct store *store; // NULL until the first configuration
 	int multicast_fd;
 	int refusal; // an errno of this update; 0: none
+	bool has_sampled_agent; // of a mux: an agent's filter is on the interface
 	bool needed_ip6; // at the last check of the addresses
 	bool has_taken_over; // from the filters of an earlier process
 	bool has_failed_to_grow; // the reply tables could not grow; repairs then try again, at their slower pace
@@ -332,9 +333,17 @@ static void sample_nic(struct shared_uplink *u)
 	netlink_close(nl);
 }
 
+static bool has_agent_filter(const struct shared_uplink *u)
+{
+	const struct filter_place at = { u->link.index, SHARED_PRIORITY(SHARED_AGENT, false), false };
+	return link_setup_find_filter(at) != 0;
+}
+
 void shared_uplink_sample(void *uplink)
 {
 	struct shared_uplink *u = uplink;
+	if (u->role == ROLE_MUX)
+		u->has_sampled_agent = has_agent_filter(u);
 	if (!u->node->uplink_is_shared)
 		sample_nic(u);
 	hook_watch_sample(&u->hooks);
@@ -358,6 +367,8 @@ bool shared_uplink_review(void *uplink, struct node_troubles *troubles)
 	other_links_poll(&u->other_links, troubles, clock_ms(CLOCK_MONOTONIC));
 	if (u->role == ROLE_AGENT)
 		second_pass_poll(&u->second_pass, &u->filter_set, u->link.index);
+	else
+		filter_set_put_precedes_agent(&u->filter_set, u->has_sampled_agent);
 	border_poll(&u->border, &u->filter_set, troubles, clock_ms(CLOCK_MONOTONIC));
 	const bool has_new_hooks = u->has_taken_over ? hook_watch_review(&u->hooks, troubles) : u->hooks.has_new_lists;
 	const bool fails_to_grow = !u->has_failed_to_grow && grow_reply_tables(u, nullptr) != 0;
@@ -423,6 +434,8 @@ void shared_uplink_set_addresses(struct shared_uplink *u, struct ip_prefix *pref
 
 void shared_uplink_set_relayed(struct shared_uplink *u, const struct ip_prefix *prefixes, uint32_t n)
 {
+	if (u != nullptr && n > 0) // the first poll may be yet to come
+		filter_set_put_precedes_agent(&u->filter_set, has_agent_filter(u));
 	replace_set(u, ADDRESS_SET_RELAYED, prefixes, n);
 }
 

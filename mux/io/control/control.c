@@ -401,16 +401,11 @@ static void on_slots(void *user)
 	}
 }
 
-// Returns true if the mux is to relay packets to members. Locators outlast their setting for a while. Its filters would
-// take the packets of members that run on its own machine, so a mux beside such an agent relays nothing.
+// Returns true if the mux is to relay packets to members. Locators outlast their setting for a while.
 static bool should_relay(const struct control *c)
 {
-	const struct store *store = &c->updater.store;
 	const struct mux_tables *live = c->updater.tables.live;
-	if (live == NULL || (!store->settings.has_locators && live->vias.n_locators == 0))
-		return false;
-	const struct node_info *host = store_lookup_machine(store, &c->parts.config->node.address.addr);
-	return host == NULL || !host->routes_follow;
+	return live != NULL && (c->updater.store.settings.has_locators || live->vias.n_locators > 0);
 }
 
 static void steer(const struct control *c, const struct tables_change *change, bool has_relay_changed)
