@@ -281,6 +281,31 @@ static uint8_t number_router(const struct node_config *node, const struct ip_add
 	return 0;
 }
 
+static void read_prefixes(struct route_prefixes *p, struct json_reader *r, const char *field)
+{
+	struct error err = { 0 };
+	char got[JSON_DESCRIPTION_BYTES];
+	json_t *array = json_reader_array(r, field, false);
+	size_t n = json_array_size(array);
+	if (json_is_null(json_object_get(r->object, field)))
+		json_reader_fail(r, field, "is null; give a list, or omit it");
+	if (n > ROUTE_PREFIXES_MAX) {
+		json_reader_fail(r, field, "must contain at most %d prefixes, got %zu", ROUTE_PREFIXES_MAX, n);
+		return;
+	}
+	for (size_t i = 0; i < n; i++) {
+		const char *text = json_string_value(json_array_get(array, i));
+		if (text == NULL || strchr(text, '/') == NULL)
+			json_reader_fail(r, field, "must contain prefixes as strings, like \"203.0.113.0/24\", got %s",
+			                 json_describe(json_array_get(array, i), got));
+		else if (typed_prefix_parse_any(text, &p->items[i], &err) != 0)
+			json_reader_fail(r, field, "%s", err.text);
+	}
+	p->n = (uint32_t)n;
+	if (r->err->code == 0 && route_prefixes_check(p, &err) != 0)
+		json_reader_fail(r, field, "%s", err.text);
+}
+
 static void read_written(struct bgp_file_config *c, const struct node_config *node, struct json_reader *r)
 {
 	uint64_t as = 0;
@@ -304,6 +329,10 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 	c->warns_of_unknown_peers = true;
 	if (!c->is_host)
 		json_reader_bool_or(r, "warn_unknown_peers", &c->warns_of_unknown_peers);
+	if (!c->is_host)
+		read_prefixes(&c->host_prefixes, r, "host_prefixes");
+	if (c->host_prefixes.n > 0 && !node->uplink_is_shared)
+		json_reader_fail(r, "host_prefixes", "needs an uplink that the mux shares with the machine's agent");
 	read_path(r, "file", "/etc/bird/ananta.conf", c->files.file);
 	read_divert_community(&c->bgp, r);
 	if (r->err->code == 0 && bgp_config_check(&c->bgp, &err) != 0)
@@ -346,31 +375,6 @@ void bgp_config_read(struct bgp_file_config *c, const struct node_config *node, 
 	(void)!json_reader_finish(&bgp);
 }
 
-static void read_prefixes(struct route_prefixes *p, struct json_reader *r)
-{
-	struct error err = { 0 };
-	char got[JSON_DESCRIPTION_BYTES];
-	json_t *array = json_reader_array(r, "prefixes", false);
-	size_t n = json_array_size(array);
-	if (json_is_null(json_object_get(r->object, "prefixes")))
-		json_reader_fail(r, "prefixes", "is null; give a list, or omit it");
-	if (n > ROUTE_PREFIXES_MAX) {
-		json_reader_fail(r, "prefixes", "must contain at most %d prefixes, got %zu", ROUTE_PREFIXES_MAX, n);
-		return;
-	}
-	for (size_t i = 0; i < n; i++) {
-		const char *text = json_string_value(json_array_get(array, i));
-		if (text == NULL || strchr(text, '/') == NULL)
-			json_reader_fail(r, "prefixes", "must contain prefixes as strings, like \"203.0.113.0/24\", got %s",
-			                 json_describe(json_array_get(array, i), got));
-		else if (typed_prefix_parse_any(text, &p->items[i], &err) != 0)
-			json_reader_fail(r, "prefixes", "%s", err.text);
-	}
-	p->n = (uint32_t)n;
-	if (r->err->code == 0 && route_prefixes_check(p, &err) != 0)
-		json_reader_fail(r, "prefixes", "%s", err.text);
-}
-
 void routes_config_read(struct routes_config *c, const struct node_config *node, struct json_reader *r)
 {
 	struct json_reader routes;
@@ -389,7 +393,7 @@ void routes_config_read(struct routes_config *c, const struct node_config *node,
 		json_reader_fail(&routes, "table", "must not be one of the kernel's own tables (253 to 255), got %u",
 		                 (unsigned)table);
 	c->table = (uint32_t)table;
-	read_prefixes(&c->prefixes, &routes);
+	read_prefixes(&c->prefixes, &routes, "prefixes");
 	(void)!json_reader_finish(&routes);
 }
 
@@ -423,6 +427,10 @@ static struct bird_place place_of(const struct bgp_file_config *c, const struct 
 	if (node->uplink_is_shared && c->names_restart_s && c->bgp.restart_s > 0) { // there, the sessions outlive the agent
 		at.lasting = routes->prefixes.items;
 		at.n_lasting = routes->prefixes.n;
+	}
+	if (!c->is_host) {
+		at.lasting = c->host_prefixes.items;
+		at.n_lasting = c->host_prefixes.n;
 	}
 	return at;
 }

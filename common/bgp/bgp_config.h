@@ -22,6 +22,7 @@ struct bgp_file_config {
 	bool warns_of_unknown_peers; // that a pool names
 	enum bgp_mode mode;
 	struct bgp_config bgp; // of BGP_WRITTEN
+	struct route_prefixes host_prefixes; // of the agent beside a mux, announced also while that agent restarts
 	struct bird_files files;
 };
 

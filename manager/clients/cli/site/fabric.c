@@ -4,6 +4,7 @@
 
 #include "common/base/scope.h"
 #include "common/model/pools/addr_range.h"
+#include "common/model/shared_names.h"
 #include "common/model/value_text.h"
 #include "manager/audit/object_json.h"
 
@@ -176,9 +177,14 @@ static int check_sessions(const struct fabric *f, struct error *err)
 
 static int check_prefixes(const struct fabric *f, const struct site *s, struct error *err)
 {
-	for (const struct ip_prefix *p = f->prefixes; fabric_has_bgp(f) && p < f->prefixes + f->n_prefixes; p++) {
+	for (const struct ip_prefix *p = f->prefixes; p < f->prefixes + f->n_prefixes; p++) {
 		const bool is_ip6 = !ip_addr_is_v4(&p->addr);
 		const struct optional_prefix *own = &s->addresses[is_ip6];
+		if (!fabric_has_bgp(f) && own->is_set && ip_prefix_contains(p, &own->prefix.addr))
+			return error_set(err, ERR_INVALID, "--prefixes: %s contains this machine's own address; give unused ones",
+			                 IP_PREFIX_TEXT(p));
+		if (!fabric_has_bgp(f))
+			continue;
 		if (!own->is_set)
 			return error_set(err, ERR_INVALID, "--prefixes: %s needs an IPv%d --address of this machine",
 			                 IP_PREFIX_TEXT(p), is_ip6 ? 6 : 4);
@@ -312,6 +318,11 @@ static json_t *make_bgp(const struct fabric *f)
 	return bgp;
 }
 
+static json_t *make_host_routes(const struct ip_prefix *prefixes, uint32_t n)
+{
+	return json_pack("{s:s, s:o}", "interface", "ananta-routes", "prefixes", object_json_of_prefixes(prefixes, n));
+}
+
 json_t *fabric_config(const struct fabric *f, enum join_role role)
 {
 	json_t *config = json_object();
@@ -328,10 +339,32 @@ json_t *fabric_config(const struct fabric *f, enum join_role role)
 	if (role == JOIN_MUX && f->n_uplinks > 0)
 		json_object_set_new(config, "routes", json_pack("{s:s}", "interface", "vip0"));
 	if (role == JOIN_AGENT && f->n_prefixes > 0)
-		json_object_set_new(config, "routes",
-		                    json_pack("{s:s, s:o}", "interface", "ananta-routes", "prefixes",
-		                              object_json_of_prefixes(f->prefixes, f->n_prefixes)));
+		json_object_set_new(config, "routes", make_host_routes(f->prefixes, f->n_prefixes));
+	if (role == JOIN_MUX && f->n_prefixes > 0 && f->as != 0)
+		json_object_set_new(json_object_get(config, "bgp"), "host_prefixes",
+		                    object_json_of_prefixes(f->prefixes, f->n_prefixes));
 	return config;
+}
+
+static bool has_prefix_on_segment(const struct site *s)
+{
+	for (const struct ip_prefix *p = s->prefixes; p < s->prefixes + s->n_prefixes; p++) {
+		const struct optional_prefix *own = &s->addresses[!ip_addr_is_v4(&p->addr)];
+		if (own->is_set && ip_prefix_overlaps(p, &own->prefix))
+			return true;
+	}
+	return false;
+}
+
+json_t *fabric_make_vm_routing(const struct fabric *f, const struct site *s)
+{
+	if (!fabric_has_bgp(f) && has_prefix_on_segment(s))
+		return json_pack("{s:b}", "proxy_arp", true);
+	if (!fabric_has_bgp(f) || s->n_prefixes == 0 || fabric_role(s->roles) != JOIN_MUX)
+		return json_object();
+	json_t *routes = make_host_routes(s->prefixes, s->is_founder ? 0 : s->n_prefixes);
+	set_number(routes, "table", SHARED_MUX_TABLE);
+	return json_pack("{s:{s:b}, s:o}", "bgp", "external", true, "routes", routes);
 }
 
 // Returns the password of the same router among `peers`, or else that of the first one.

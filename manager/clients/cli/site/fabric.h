@@ -64,6 +64,11 @@ NODISCARD int fabric_check(const struct fabric *f, const struct site *s, struct 
 // Returns the fields of the role's configuration that follow from the options. The options must have been checked.
 json_t *fabric_config(const struct fabric *f, enum join_role role);
 
+// Returns the further fields by which an agent without a BIRD of its own attracts the packets of its prefixes. It
+// answers ARP and ND for a prefix of its own subnet. Beside a mux with BGP, it puts its routes into the mux's kernel
+// table. The first machine gets its prefixes from the managers, since it has not joined with them.
+json_t *fabric_make_vm_routing(const struct fabric *f, const struct site *s);
+
 // Gives the peers in `fields` a password, unless the options name or decline one. A peer keeps the one that it has
 // in `config`, and a new peer follows the first one there. If `config` has no peers, they get the site's password.
 // Returns true if the options decline a password that `config` has.

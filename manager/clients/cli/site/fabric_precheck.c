@@ -21,12 +21,21 @@ static int check_roles(const struct fabric *wanted, const struct site_facts *f, 
 		return error_set(err, ERR_INVALID, "--xdp: needs the role mux");
 	if (wanted->uses_xdp && site_is_dedicated(s) && wanted->n_uplinks == 0)
 		return error_set(err, ERR_INVALID, "--xdp: give --uplink and the other options again");
+	const bool is_new_agent = !f->roles[JOIN_AGENT].has_config;
+	if (wanted->n_prefixes > 0 && is_new_agent && s->bird_roles == MUX && wanted->as == 0)
+		return error_set(err, ERR_INVALID,
+		                 "--prefixes: this machine's mux must announce them, so give --as and its other options again");
 	if (!fabric_has_bgp(wanted))
 		return 0;
 	if ((s->roles & (MUX | AGENT)) == 0)
 		return error_set(err, ERR_INVALID, "--roles: only a mux or an agent announces routes");
-	if (role == JOIN_MUX && (wanted->n_prefixes > 0 || (s->bird_roles & AGENT) != 0))
-		return error_set(err, ERR_INVALID, "--roles: a mux and an agent cannot both announce routes from one machine");
+	if (role == JOIN_MUX && (s->bird_roles & AGENT) != 0)
+		return error_set(err, ERR_CONFLICT,
+		                 "--roles: this machine's agent has BIRD, which a mux needs for itself. Run `anantactl reset`, "
+		                 "and join with both roles");
+	if (role == JOIN_MUX && wanted->n_prefixes > 0 && !is_new_agent && s->bird_roles != f->site.bird_roles)
+		return error_set(err, ERR_CONFLICT,
+		                 "--prefixes: this machine's agent was set up without BGP; run `anantactl reset` first");
 	if (f->fabric.changes_daemon)
 		return error_set(err, ERR_CONFLICT,
 		                 "%s names another routing daemon; to change it, run `anantactl reset` first",
@@ -120,7 +129,8 @@ static bool has_prefix_of_family(const struct site *s, bool is_v4)
 static void warn_of_missing_prefixes(const struct fabric *wanted, struct site_plan *p)
 {
 	const struct site *s = &p->site;
-	if (!fabric_has_bgp(wanted) || fabric_role(s->roles) != JOIN_AGENT || (s->pending & AGENT) == 0)
+	const bool announces_vms = fabric_role(s->roles) == JOIN_AGENT || s->n_prefixes > 0;
+	if (!fabric_has_bgp(wanted) || !announces_vms || (s->pending & AGENT) == 0)
 		return;
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
 		if (s->addresses[is_ip6].is_set && !has_prefix_of_family(s, !is_ip6))

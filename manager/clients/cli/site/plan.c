@@ -383,6 +383,8 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		site_plan_add(p, STEP_POOL, 0, "set the pool \"default\" to %s", r->pool);
 	plan_fabric(f, p);
 	plan_services(f, roles & NODES, p);
+	if (r->verb == SITE_INIT && p->site.n_prefixes > 0 && !p->site.are_prefixes_added)
+		site_plan_add(p, STEP_PREFIXES, 1u << JOIN_AGENT, "give this host its prefixes");
 	if ((roles & GATEWAY) != 0)
 		plan_gateway(r, f, p);
 }

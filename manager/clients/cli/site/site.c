@@ -87,6 +87,8 @@ json_t *site_json(const struct site *s)
 		                                           s->is_gateway_listed));
 	if (s->bird_roles != 0)
 		json_object_set_new(document, "bird", roles_json(s->bird_roles));
+	if (s->are_prefixes_added)
+		json_object_set_new(document, "prefixes_added", json_true());
 	return document;
 }
 
@@ -134,6 +136,7 @@ static void read_fabric(struct json_reader *r, struct site *s)
 		if (text != nullptr && join_prefixes_parse(text, s->prefixes, &s->n_prefixes, &err) != 0)
 			json_reader_fail(r, "prefixes", "%s", err.text);
 	}
+	json_reader_bool_or(r, "prefixes_added", &s->are_prefixes_added);
 	if (json_reader_has(r, "bird"))
 		s->bird_roles = read_roles(r, "bird");
 }

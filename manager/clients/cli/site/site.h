@@ -73,6 +73,7 @@ struct site {
 	bool is_gateway_listed; // `init` has reported its URL to the managers
 	char uplinks[SITE_UPLINKS_MAX][SITE_INTERFACE_BYTES]; // its dedicated NICs, of which `interface` is the first
 	unsigned bird_roles; // the one role for which Ananta runs BIRD, or none
+	bool are_prefixes_added; // `init` has reported them to the managers
 	uint32_t n_prefixes;
 	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES]; // of a host's VMs
 };

@@ -436,6 +436,9 @@ static enum status recover_cluster(struct cli *cli, const char *operand)
 #define OPTION_NAME_OF_INIT \
 	OPTION("--name", "NAME", VALUE_TEXT, "the machine's name in the site. By default its host name")
 #define OPTION_PORT OPTION("--port", "N", VALUE_TEXT, "the gateway's HTTPS port (default: 8443)")
+#define OPTION_VM_PREFIXES \
+	OPTION("--prefixes", "PREFIX,...", VALUE_TEXT, \
+	       "the addresses of this host's VMs, which it announces and may attach", .is_list = true)
 #define OPTION_XDP FLAG("--xdp", "let the mux forward by XDP, where the interface's driver allows it")
 #define OPTIONS_OF_BGP \
 	OPTION("--as", "N", VALUE_TEXT, "the AS number of the mux, or else of the agent. It makes Ananta run BIRD"), \
@@ -469,7 +472,7 @@ const struct command site_commands[] = {
 	                 "how a new site announces VIPs: bgp, which also turns locators on, or segment (default: segment, "
 	                 "unless this machine has BGP)",
 	                 .words = "bgp|segment"),
-	          OPTION_XDP, OPTIONS_OF_BGP) },
+	          OPTION_VM_PREFIXES, OPTION_XDP, OPTIONS_OF_BGP) },
 	{ "join", nullptr, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
 	  "join 192.0.2.11:7400 --token-file token.txt", .run = join_site, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
 	  OPTIONS(OPTION_NAME_OF_INIT,
@@ -489,9 +492,7 @@ const struct command site_commands[] = {
 	                 .is_list = true),
 	          OPTION("--mtu", "N", VALUE_TEXT, "the MTU of the uplink's network (default: 1600)"),
 	          OPTION("--vlan", "N", VALUE_TEXT, "the VLAN tag of the uplink's frames"),
-	          OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
-	                 "the addresses of this host's VMs, which it announces and may attach", .is_list = true),
-	          OPTION_XDP, OPTIONS_OF_BGP) },
+	          OPTION_VM_PREFIXES, OPTION_XDP, OPTIONS_OF_BGP) },
 	{ "rejoin", nullptr, CHANGES, TOPIC_SERVERS,
 	  "give this server a new manager, after its own was removed or has lost its data, or renew its certificates",
 	  "rejoin", .run = rejoin_server, OPTIONS(OPTION_NO_PROMPT, OPTION_SITE_AUTHORITY) },

@@ -3,7 +3,7 @@
 
 #include "manager/clients/cli/site/site.h"
 
-enum { SITE_STEPS_MAX = 37, SITE_WARNINGS_MAX = 20 };
+enum { SITE_STEPS_MAX = 38, SITE_WARNINGS_MAX = 20 };
 
 enum step_kind {
 	STEP_CLAIM,
@@ -25,6 +25,7 @@ enum step_kind {
 	STEP_SETTINGS,
 	STEP_RESTORE,
 	STEP_POOL,
+	STEP_PREFIXES,
 	STEP_LIST_GATEWAY,
 	STEP_BACKUP,
 	STEP_DRAIN,

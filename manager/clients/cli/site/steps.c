@@ -9,6 +9,7 @@
 
 #include "common/base/check.h"
 #include "common/io/os/scoped.h"
+#include "common/model/value_text.h"
 #include "common/tls/certificate_text.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/shell/polling.h"
@@ -143,6 +144,8 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 		return context_write_json(SITE_DIR, file, configs_gateway(&run->site, context_managers_json(&c)), err);
 	struct fabric fabric = run->request->fabric;
 	json_t *config = configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
+	if (role == JOIN_AGENT)
+		json_object_update_new(config, fabric_make_vm_routing(&fabric, &run->site));
 	if (!fabric_is_given(&fabric) || role != fabric_role(run->site.roles))
 		return context_write_json(SITE_DIR, file, config, err);
 	if (join_roles_have(run->site.pending, role))
@@ -223,6 +226,17 @@ static int make_pool(struct site_run *run, struct error *err)
 		return code;
 	text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
 	return save_record(run, run->site.stage, err);
+}
+
+// The other machines get their prefixes when they join.
+static int add_prefixes(struct site_run *run, struct error *err)
+{
+	struct site *s = &run->site;
+	for (const struct ip_prefix *p = s->prefixes; p < s->prefixes + s->n_prefixes; p++)
+		TRY(site_cluster_call("host.prefixes", json_pack("{s:s, s:s}", "name", s->name, "add", IP_PREFIX_TEXT(p)),
+		                      err));
+	s->are_prefixes_added = true;
+	return save_record(run, s->stage, err);
 }
 
 static int list_gateway(struct site_run *run, struct error *err)
@@ -481,6 +495,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 		TRY(restore_site(&run->site, run->request, &run->warning, err));
 		return save_record(run, SITE_MEMBER, err);
 	case STEP_POOL: return make_pool(run, err);
+	case STEP_PREFIXES: return add_prefixes(run, err);
 	case STEP_LIST_GATEWAY: return list_gateway(run, err);
 	case STEP_BACKUP: return back_up(run, err);
 	case STEP_DRAIN: drain_role(run, role); return 0;

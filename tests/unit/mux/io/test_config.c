@@ -223,6 +223,8 @@ START_TEST(what_is_wrong_is_named_by_its_field)
 		  "bgp.file: must be an absolute path, got \"bird.conf\"" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"external\": true }", "bgp.as: unknown field" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER "], \"restart_s\": 1 }", "bgp.restart_s: unknown field" },
+		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER "], \"host_prefixes\": [\"10.1.1.0/24\"] }",
+		  "bgp.host_prefixes: needs an uplink that the mux shares with the machine's agent" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"operator_file\": \"/bird.conf\" }", "bgp.as: unknown field" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [{ \"name\": \"r1\", \"address\": \"10.0.0.1\", \"as\": 1, "
 		         "\"password\": \"\" }] }",

@@ -1,3 +1,5 @@
+#include <stdcountof.h>
+
 // From the options for a fabric to a plan and a configuration.
 #include <stdcountof.h>
 
@@ -314,6 +316,49 @@ START_TEST(the_program_runs_whenever_only_the_uplink_leads_to_the_managers)
 }
 END_TEST
 
+#define SHARED_BGP BGP "--peer 192.168.0.1 "
+
+START_TEST(a_hypervisor_with_one_nic_attracts_its_prefixes_by_arp_or_through_the_bird_of_its_mux)
+{
+	static const struct {
+		enum site_verb verb;
+		const char *line;
+		const char *fields;
+	} cases[] = {
+		{ SITE_JOIN, "--prefixes 192.168.0.128/28", "{\"proxy_arp\":true}" },
+		{ SITE_INIT, "--prefixes 192.168.0.128/28", "{\"proxy_arp\":true}" },
+		{ SITE_JOIN, "--prefixes 10.1.1.0/24", "{}" },
+		{ SITE_JOIN, SHARED_BGP, "{}" },
+		{ SITE_JOIN, SHARED_BGP "--roles agent --prefixes 10.1.1.0/24", "{}" },
+		{ SITE_JOIN, SHARED_BGP "--prefixes 10.1.1.0/24",
+		  "{\"bgp\":{\"external\":true},"
+		  "\"routes\":{\"interface\":\"ananta-routes\",\"prefixes\":[\"10.1.1.0/24\"],\"table\":7400}}" },
+		{ SITE_INIT, SHARED_BGP "--prefixes 10.1.1.0/24",
+		  "{\"bgp\":{\"external\":true},\"routes\":{\"interface\":\"ananta-routes\",\"prefixes\":[],\"table\":7400}}" },
+	};
+	for (size_t i = 0; i < countof(cases); i++) {
+		char text[256] = "";
+		begin();
+		ck_assert_msg(make_plan(cases[i].verb, cases[i].line) == 0, "%s: %s", cases[i].line, err.text);
+		json_auto_t *fields = fabric_make_vm_routing(&request.fabric, &plan.site);
+		json_dumpb(fields, text, sizeof text - 1, JSON_COMPACT);
+		ck_assert_str_eq(text, cases[i].fields);
+		if (cases[i].verb == SITE_INIT)
+			ck_assert_uint_gt(position(STEP_PREFIXES), position(STEP_SETTINGS));
+	}
+	begin();
+	must_refuse("--prefixes 192.168.0.0/25", "contains this machine's own address");
+	become_member("--prefixes 10.1.1.0/24");
+	must_refuse(SHARED_BGP "--prefixes 10.1.1.0/24", "set up without BGP");
+	become_member(SHARED_BGP "--roles agent");
+	must_refuse(SHARED_BGP "--roles mux", "join with both roles");
+	become_member(SHARED_BGP "--roles mux");
+	facts.roles[JOIN_MUX] = facts.roles[JOIN_AGENT];
+	facts.roles[JOIN_AGENT] = (struct role_facts){ .is_installed = true };
+	must_refuse("--roles agent --prefixes 10.1.1.0/24", "give --as");
+}
+END_TEST
+
 START_TEST(a_pool_for_bgp_may_lie_anywhere)
 {
 	begin();
@@ -486,5 +531,7 @@ SUITE_MAIN("fabric", only_a_new_site_with_bgp_gets_a_password,
            a_pci_address_is_refused_if_something_is_missing_or_the_nic_carries_a_login, sixteen_peers_fit,
            unnumbered_links_need_no_peers, an_advertised_address_protects_a_nic_only_if_the_operator_needs_it,
            only_an_unused_bird_is_borrowed, a_member_changes_its_peers_but_not_its_place,
-           the_program_runs_whenever_only_the_uplink_leads_to_the_managers, a_pool_for_bgp_may_lie_anywhere,
-           a_site_with_bgp_begins_with_locators, a_new_host_with_bgp_is_warned_of_each_family_that_gets_no_locators)
+           the_program_runs_whenever_only_the_uplink_leads_to_the_managers,
+           a_hypervisor_with_one_nic_attracts_its_prefixes_by_arp_or_through_the_bird_of_its_mux,
+           a_pool_for_bgp_may_lie_anywhere, a_site_with_bgp_begins_with_locators,
+           a_new_host_with_bgp_is_warned_of_each_family_that_gets_no_locators)
