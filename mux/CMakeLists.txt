@@ -12,6 +12,7 @@ ananta_pure_library(mux_core SOURCES
   core/health/dip_probes.c
   core/health/path_loss.c
   core/health/path_probes.c
+  core/health/prefix_probes.c
   core/health/role_notices.c
   core/health/source_test.c
   core/overload/fair_share.c
@@ -105,6 +106,7 @@ ananta_library(mux_io SOURCES
   io/explainer.c
   io/last_state.c
   io/health/path_prober.c
+  io/health/prefix_troubles.c
   io/segment/link_groups.c
   io/segment/move_reports.c
   io/segment/segment_speaker.c

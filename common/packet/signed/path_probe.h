@@ -30,6 +30,8 @@
 #define PATH_ASKS_PINS 1u // a flag: the mux is new or was cut off, and wants the pins of stand-in flows
 #define PATH_TESTS_DIP 2u // a flag: the mux has chosen this DIP itself, so the answer need not name another
 #define PATH_ASKS_REPORTS 4u // a flag: the site is small, so the mux wants to hear what each server can serve
+// A flag beside PATH_TESTS_DIP: does the host expect packets at `next`? If so, the answer's `next` is its own address.
+#define PATH_ASKS_ROUTE 8u
 
 enum path_probe_kind { PATH_PROBE = 1, PATH_ANSWER = 2, PATH_PING = 3 };
 

@@ -72,17 +72,21 @@ static const struct ip_addr *nth_dip(const struct store *store, const struct vip
 	return nullptr;
 }
 
+bool dip_probes_is_tester(const struct store *store, const char *mux, const void *key, size_t key_bytes)
+{
+	const uint32_t n_shares = store->muxes.n / TESTERS;
+	if (n_shares <= 1)
+		return true;
+	const struct object_key own = object_key_of_name(OBJECT_MUX, mux);
+	return hash_reduce(hash_bytes(key, key_bytes, 0), n_shares) == store_seek(&store->muxes, &own) % n_shares;
+}
+
 // Returns true if this mux tests the VIP. The packets of a direct VIP, or of one at its holder, take no tunnel.
 static bool is_own_vip(const struct dip_probes *p, const struct store *store, const struct vip_config *vip)
 {
 	if (vip->stays_at_holder || vip->vm.is_direct)
 		return false;
-	const uint32_t n_shares = store->muxes.n / TESTERS;
-	if (n_shares <= 1)
-		return true;
-	const struct object_key own = object_key_of_name(OBJECT_MUX, p->own_name);
-	return hash_reduce(hash_bytes(&vip->vip, sizeof vip->vip, 0), n_shares) ==
-	       store_seek(&store->muxes, &own) % n_shares;
+	return dip_probes_is_tester(store, p->own_name, &vip->vip, sizeof vip->vip);
 }
 
 static bool is_tunnelled_to(const struct dip_info *dip, const struct ip_addr *addr)

@@ -42,6 +42,9 @@ struct dip_probes {
 void dip_probes_init(struct dip_probes *p, const struct path_probes *paths, const char *own_name);
 void dip_probes_fini(struct dip_probes *p);
 
+// Returns true if this mux is one of the three to five that test the VIP or host with this key.
+bool dip_probes_is_tester(const struct store *store, const char *mux, const void *key, size_t key_bytes);
+
 // Schedules tests for the VIPs that have changed. `store` must have the change already.
 void dip_probes_on_change(struct dip_probes *p, const struct store *store, const struct tables_change *change);
 

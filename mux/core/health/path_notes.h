@@ -13,6 +13,7 @@
 #define PATH_NOTES_MAX 1024 // a power of two
 #define PATH_COOKIE_OF_VIP 0x80000000u // the note is about a ping (vip_probes.h), and `addr` is its destination
 #define PATH_COOKIE_OF_DIP 0x40000000u // it is about the probe of one DIP (dip_probes.h)
+#define PATH_COOKIE_OF_PREFIX 0x20000000u // beside one of those two: it belongs to prefix_probes.h instead
 #define PATH_COOKIE_TOO_BIG 0x3fffffffu // it is an ICMP error about a tunnel's packet, and `addr` is the router
 
 struct path_note {
@@ -37,6 +38,7 @@ struct path_note {
 			uint8_t kind; // enum pin_kind
 		} backend;
 	};
+	bool asks_route; // of a probe to a host: does it expect packets at `next`?
 	bool is_echo; // of an answer: the host's filters have returned the probe, so `next` and `load` say nothing
 };
 

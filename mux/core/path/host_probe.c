@@ -58,7 +58,8 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 		p.next = probe->next;
 		p.flags = probe->notice_flags;
 	} else if ((probe->cookie & PATH_COOKIE_OF_DIP) != 0) {
-		p.flags = PATH_TESTS_DIP;
+		p.next = probe->next;
+		p.flags = PATH_TESTS_DIP | (probe->asks_route ? PATH_ASKS_ROUTE : 0);
 	} else {
 		p.flags = (probe->asks_pins ? PATH_ASKS_PINS : 0) | (probe->asks_reports ? PATH_ASKS_REPORTS : 0);
 	}

@@ -10,9 +10,11 @@
 #include "common/model/value_text.h"
 #include "mux/core/health/role_notices.h"
 #include "mux/core/path/host_probe.h"
+#include "mux/io/health/prefix_troubles.h"
 #include "mux/io/updater.h"
 
-#define PROBES_PER_STEP (PATH_NOTES_MAX - VIP_PROBES_PER_STEP - DIP_PROBES_PER_STEP) // the rest of the ring
+// The rest of the ring.
+#define PROBES_PER_STEP (PATH_NOTES_MAX - VIP_PROBES_PER_STEP - DIP_PROBES_PER_STEP - PREFIX_PROBES_PER_STEP)
 #define LOSSY_HOSTS_NAMED 8 // leaves room for the mux's other troubles
 #define TOO_BIG_ROUTERS 4
 #define TOO_BIG_US (2 * PATH_PROBES_IDLE_US) // for which a router's error holds
@@ -32,6 +34,8 @@ struct path_prober {
 	bool is_whole; // the next report
 	struct vip_probes vips;
 	struct dip_probes dips;
+	struct prefix_probes prefixes;
+	struct mono_time prefixes_due; // the next update of their troubles
 	struct too_big too_big[TOO_BIG_ROUTERS];
 	struct mono_time too_big_due; // the next look at them
 	struct role_notices roles;
@@ -276,16 +280,36 @@ static uint32_t send_dip_probes(struct path_prober *p, struct mono_time now)
 	return n;
 }
 
+static uint32_t send_prefix_probes(struct path_prober *p, struct mono_time now)
+{
+	struct path_note probes[PREFIX_PROBES_PER_STEP];
+	if (!probes_dips(p))
+		return 0;
+	p->prefixes.may_ping =
+		p->parts.routed_node != nullptr && announcement_state(p->parts.announcement) == NODE_ANNOUNCING;
+	const uint32_t n = prefix_probes_step(&p->prefixes, &p->parts.updater->store, now, probes);
+	for (uint32_t i = 0; i < n; i++)
+		(void)path_notes_put(&p->parts.workers->path_probes, &probes[i]);
+	if (p->prefixes.has_changed && !mono_is_before(now, p->prefixes_due)) {
+		prefix_troubles_update(p->parts.troubles, &p->prefixes);
+		p->prefixes.has_changed = p->parts.troubles->list.n == TROUBLES_MAX; // one may have found no room
+		p->prefixes_due = mono_add_us(now, PATH_PROBES_USED_US);
+	}
+	return n;
+}
+
 static void take_answers(struct path_prober *p, struct mono_time now)
 {
 	struct path_note answer;
 	while (path_notes_take(&p->parts.workers->path_answers, &answer)) {
-		if ((answer.cookie & PATH_COOKIE_OF_VIP) != 0)
+		if (answer.cookie == PATH_COOKIE_TOO_BIG)
+			note_too_big(p, &answer, now);
+		else if ((answer.cookie & PATH_COOKIE_OF_PREFIX) != 0 && answer.cookie >= PATH_COOKIE_OF_DIP)
+			prefix_probes_on_answer(&p->prefixes, &answer);
+		else if ((answer.cookie & PATH_COOKIE_OF_VIP) != 0)
 			vip_probes_on_reply(&p->vips, &answer);
 		else if ((answer.cookie & PATH_COOKIE_OF_DIP) != 0)
 			dip_probes_on_answer(&p->dips, &answer);
-		else if (answer.cookie == PATH_COOKIE_TOO_BIG)
-			note_too_big(p, &answer, now);
 		else
 			path_probes_on_answer(&p->paths, &answer, now);
 	}
@@ -302,7 +326,7 @@ static void on_timer(uv_timer_t *timer)
 	const uint32_t n = path_probes_step(&p->paths, now, notes, PROBES_PER_STEP);
 	send_probes(p, notes, n);
 	const uint32_t n_pings = send_pings(p, now);
-	const uint32_t n_to_dips = send_dip_probes(p, now);
+	const uint32_t n_to_dips = send_dip_probes(p, now) + send_prefix_probes(p, now);
 	const uint32_t n_notices = send_notices(p, now);
 	if (n + n_pings + n_to_dips + n_notices > 0 && w->n > 0)
 		dpdk_poller_wake(&w->loops[0]->poller);
@@ -394,6 +418,8 @@ int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, s
 	role_notices_init(&p->roles);
 	path_probes_init(&p->paths, parts->has_ip4, parts->has_ip6, now_of_clock());
 	dip_probes_init(&p->dips, &p->paths, parts->name);
+	prefix_probes_init(&p->prefixes, &p->paths, parts->name);
+	p->prefixes.are_pings_allowed = parts->are_pings_allowed;
 	if (parts->routed_node != nullptr)
 		p->vips.config = configure_pings(parts->routed_node, parts->workers);
 	p->vips.config.are_pings_allowed = parts->are_pings_allowed;
@@ -409,6 +435,7 @@ static void on_closed(uv_handle_t *handle)
 	struct path_prober *p = handle->data;
 	path_probes_fini(&p->paths);
 	dip_probes_fini(&p->dips);
+	prefix_probes_fini(&p->prefixes);
 	role_notices_fini(&p->roles);
 	memory_free(p);
 }

@@ -4,8 +4,8 @@
 //   timer, each PATH_PROBES_STEP_US: answers --> path_probes --> probes --> the first worker
 //                                                  '--> PATH_REPORT --> leader
 //
-// The pings to VIPs (mux/core/routes/vip_probes.h), the probes of single DIPs (mux/core/health/dip_probes.h) and the
-// role notices use the same timer and rings.
+// The pings to VIPs (mux/core/routes/vip_probes.h), the probes of single DIPs and of prefixes
+// (mux/core/health/dip_probes.h and prefix_probes.h) and the role notices use the same timer and rings.
 // Threads: the control thread.
 #pragma once
 

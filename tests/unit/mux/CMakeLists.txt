@@ -1,5 +1,6 @@
 ananta_test(cache-mux PURE SOURCES core/path/test_mux_cache.c DEPENDS mux_fixture)
 ananta_pure_library(mux_fixture SOURCES fixture.c DEPENDS mux_core test_support test_vips)
+ananta_test(mux-prefix-probes PURE SOURCES core/health/test_prefix_probes.c DEPENDS mux_core test_support test_vips)
 ananta_test(mux-dip-probes PURE SOURCES core/health/test_dip_probes.c DEPENDS mux_core test_support test_vips)
 ananta_test(mux-path-probes PURE SOURCES core/health/test_path_probes.c DEPENDS mux_core test_support test_vips)
 ananta_test(mux-live-rows PURE SOURCES core/tables/test_live_rows.c DEPENDS mux_fixture)

@@ -54,6 +54,18 @@ static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full, stru
 	return (struct pin_addr){ { 0 } };
 }
 
+// Returns true if the fabric should bring this host the packets for a DIP or via: its VM is here, and has the address.
+static bool expects_packets_at(const struct agent *a, const struct pin_addr *addr)
+{
+	const bool is_ip6 = !pin_addr_is_ip4(addr);
+	const struct addr_ref way = is_ip6 ? agent_lookup_handle(a, addr->bytes) : addr_ref_of_ip4(pin_addr_to_ip4(addr));
+	if (addr_ref_is_none(way) || addr_ref_is_handle(way) != is_ip6)
+		return false;
+	const bool is_dip = agent_config_lookup_dip(a->config, way) != AGENT_NO_PORT;
+	const struct addr_ref dip = is_dip ? way : agent_config_dip_of_via(a->config, way);
+	return !addr_ref_is_none(way_to(a, dip, is_ip6, false)) && !agent_config_is_yielded(a->config, dip);
+}
+
 // One that another host has forwarded has this host's address as its outer source by now (resolve/moves.h).
 static bool is_direct(const struct packet *p, const struct pin_addr *mux)
 {
@@ -160,6 +172,8 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 	if (is_of_path) {
 		*named = follows_loss ? *reached : ADDR_REF_NONE;
 		probe.next = next_dip(a, is_ip6, is_full, named);
+	} else if ((probe.flags & PATH_ASKS_ROUTE) != 0) {
+		probe.next = expects_packets_at(a, &probe.next) ? probe.sender : (struct pin_addr){};
 	}
 	probe.load = (uint32_t)(a->counters.inbound_packets + a->shard.others_inbound_packets);
 	const uint32_t n_bytes = path_probe_packet_bytes(is_ip6);

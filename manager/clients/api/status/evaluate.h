@@ -12,9 +12,15 @@ NODISCARD int evaluate_nodes(const struct status_facts *facts, struct findings *
 // Compares the muxes' reports to find out which host, mux or path loses packets. Needs facts->state.
 NODISCARD int evaluate_loss(const struct status_facts *facts, struct findings *f);
 
-// Reports routers that several nodes have lost, and routers that refuse the tunnels' packets as too big. Needs
-// facts->state.
+// Reports routers that several nodes have lost, and routers that refuse the tunnels' packets as too big. Removes the
+// nodes' findings about a drained router, so call it after evaluate_nodes. Needs facts->state.
 NODISCARD int evaluate_routers(const struct status_facts *facts, struct findings *f);
+
+// Reports the prefixes and families in which the muxes do not reach VMs. Needs facts->state.
+NODISCARD int evaluate_prefixes(const struct status_facts *facts, struct findings *f);
+
+// Returns true if evaluate_prefixes reports this trouble of a mux.
+bool evaluate_is_about_prefix(const struct trouble *t);
 
 // Writes the object of the router whose loss would explain this trouble of the node, or "" if there is none.
 void evaluate_name_router(const struct node_status *node, const struct trouble *t, char ret_object[NAME_BYTES]);

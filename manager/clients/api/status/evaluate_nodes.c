@@ -401,8 +401,8 @@ static int evaluate_troubles(const struct node_status *node, const struct node_w
 		char router[NAME_BYTES];
 		if (trouble_is(t, TROUBLE_GATEWAY_DRAINED)) // it is a note
 			continue;
-		if (trouble_is(t, TROUBLE_PATH_LOSSY) || trouble_is(t, TROUBLE_PACKETS_TOO_BIG))
-			continue; // evaluate_loss and evaluate_routers compare the muxes
+		if (trouble_is(t, TROUBLE_PATH_LOSSY) || trouble_is(t, TROUBLE_PACKETS_TOO_BIG) || evaluate_is_about_prefix(t))
+			continue; // evaluate_loss, evaluate_routers and evaluate_prefixes compare the muxes
 		TRY(findings_add(f, fault_parse(t->what), t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause));
 		evaluate_name_router(node, t, router);
 		TRY(findings_blame(f, router, 0));

@@ -114,7 +114,7 @@ static void link_effects(struct findings *f)
 		const struct finding *cause = &f->items[json_integer_value(index)];
 		memcpy(effect->cause, cause->object, sizeof effect->cause);
 		memcpy(effect->repair, cause->repair, sizeof effect->repair);
-		effect->is_summed_up = cause->kind == &fault_rows[FAULT_ROUTER_DOWN];
+		effect->is_summed_up = cause->kind == &fault_rows[FAULT_ROUTER_DOWN] || cause->kind == &fault_rows[FAULT_BGP_DOWN];
 	}
 }
 
@@ -154,6 +154,7 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 		TRY(evaluate_nodes(facts, &f));
 		TRY(evaluate_loss(facts, &f));
 		TRY(evaluate_routers(facts, &f));
+		TRY(evaluate_prefixes(facts, &f));
 		TRY(evaluate_announcing(facts, &f));
 		TRY(facts->live != nullptr ? evaluate_live_vips(facts, &f) : evaluate_vips(facts, &f));
 	}

@@ -408,6 +408,29 @@ START_TEST(signed_role_notices_reach_the_control_thread_as_long_as_there_is_room
 }
 END_TEST
 
+START_TEST(a_host_expects_packets_only_at_a_dip_whose_port_is_open)
+{
+	begin();
+	for (uint32_t i = 0; i < 6; i++) {
+		const bool is_ip6 = i % 2 == 1;
+		const struct path_note probe = { .addr = addr_of("10.0.0.21", is_ip6),
+			                             .next = addr_of(i / 2 == 1 ? "10.1.1.99" : "10.1.1.11", is_ip6),
+			                             .stamp_us = 1,
+			                             .cookie = PATH_COOKIE_OF_DIP,
+			                             .asks_route = true };
+		struct path_note answer;
+		if (i / 2 == 2)
+			memset(f.agent.port_is_open, 0, sizeof f.agent.port_is_open);
+		struct test_frame frame = sent(&probe);
+		const struct agent_packet p = fixture_inbound(&f, &frame);
+		ck_assert_int_eq(give_to_mux(&p), DROP_NONE);
+		ck_assert(path_notes_take(&answers, &answer));
+		ck_assert_int_eq(pin_addr_equal(&answer.next, &probe.addr), i / 2 == 0);
+	}
+	end();
+}
+END_TEST
+
 SUITE_MAIN("mux_probe", signed_role_notices_reach_the_control_thread_as_long_as_there_is_room,
            a_probe_of_full_size_fills_a_jumbo_frame, a_probe_comes_back_from_a_dip_and_from_the_host_itself,
            the_hosts_shard_answers_for_the_others_and_tells_their_load, the_next_probe_goes_the_way_of_the_dips_packets,
@@ -415,4 +438,4 @@ SUITE_MAIN("mux_probe", signed_role_notices_reach_the_control_thread_as_long_as_
            the_last_of_the_most_muxes_is_answered_and_all_their_sources_are_accepted,
            a_mux_that_loses_its_probes_is_sent_to_a_dip_with_a_route, a_tenants_packet_with_these_ports_is_no_probe,
            a_mux_takes_signed_answers_of_hosts_only, a_mux_takes_the_echo_of_its_own_probe_from_a_host,
-           a_mux_without_a_way_sends_no_probe)
+           a_mux_without_a_way_sends_no_probe, a_host_expects_packets_only_at_a_dip_whose_port_is_open)
