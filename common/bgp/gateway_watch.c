@@ -71,7 +71,8 @@ static void report_silence(const struct gateway_watch *w, const struct watched_g
 	struct node_troubles *troubles = w->parts.troubles;
 	char object[NAME_BYTES];
 	event_object_format_addr(EVENT_OBJECT_GATEWAY, g->addr, object);
-	if (in_core == GATEWAY_SILENT)
+	const struct gateway_view view = gateway_set_view(choosing_set(w), g->is_ip6);
+	if (in_core == GATEWAY_SILENT && !gateway_view_is_in_maintenance(&view, g->at))
 		node_trouble_begin(troubles, TROUBLE_NO_GATEWAY, object, "does not answer %s; %s",
 		                   ip_addr_is_v4(g->addr) ? "ARP requests" : "Neighbor Solicitations",
 		                   effect_of_silence(w, g->is_ip6));
@@ -85,18 +86,21 @@ static void report_avoidance(const struct gateway_watch *w, struct watched_gatew
 	const struct gateway_view view = gateway_set_view(choosing_set(w), g->is_ip6);
 	const enum gateway_state state = view.states[g->at];
 	const uint64_t now_ms = uv_now(w->timer.loop);
+	const bool is_in_maintenance = gateway_view_is_in_maintenance(&view, g->at);
 	char name[IP_ADDR_TEXT_BYTES];
 	char object[NAME_BYTES];
-	text_format(object, sizeof object, "IPv%d gateway %s", g->is_ip6 ? 6 : 4,
-	            node_config_name_gateway(w->parts.node, g->addr, name));
-	if (is_used(&view, g) || !state_rows[state].is_trouble)
+	trouble_name_gateway(g->is_ip6, node_config_name_gateway(w->parts.node, g->addr, name), object);
+	if (is_used(&view, g) || is_in_maintenance || !state_rows[state].is_trouble)
 		g->healthy_at_ms = now_ms;
 	if (now_ms - g->healthy_at_ms >= GATEWAY_UNUSED_MS)
 		node_trouble_begin(troubles, TROUBLE_GATEWAY_UNUSED, object, "%s; %s", state_rows[state].cause,
 		                   TROUBLE_OTHER_GATEWAYS);
 	else
 		node_trouble_end(troubles, TROUBLE_GATEWAY_UNUSED, object);
-	if (state == GATEWAY_DRAINED)
+	if (is_in_maintenance)
+		node_trouble_begin(troubles, TROUBLE_GATEWAY_DRAINED, object, "it was drained, and has stopped since; %s",
+		                   TROUBLE_OTHER_GATEWAYS);
+	else if (state == GATEWAY_DRAINED)
 		node_trouble_begin(troubles, TROUBLE_GATEWAY_DRAINED, object, "%s; %s", state_rows[state].cause,
 		                   is_used(&view, g) ? "it is still used, since no other gateway is better"
 		                                     : TROUBLE_OTHER_GATEWAYS);

@@ -137,6 +137,16 @@ static void check_bfd_ports(struct session_watch *w)
 	w->ports_due_ms = uv_now(w->loop) + SESSION_WATCH_PORTS_MS;
 }
 
+// Returns true if the session's router is a drained gateway, which is expected to stop.
+static bool is_drained(const struct session_watch *w, const struct bgp_session *s)
+{
+	const struct troubles *troubles = &w->parts.troubles->list;
+	char name[IP_ADDR_TEXT_BYTES];
+	if (w->parts.node == nullptr)
+		return false;
+	return trouble_has_drained(troubles->items, troubles->n, node_config_name_gateway(w->parts.node, &s->router, name));
+}
+
 static void report_session(struct session_watch *w, uint32_t i)
 {
 	const struct bgp_session *s = &w->sessions[i];
@@ -144,11 +154,11 @@ static void report_session(struct session_watch *w, uint32_t i)
 	char why[EVENT_CAUSE_BYTES];
 	const bool is_evaluated = w->past[i].was_up || (is_grace_over(w) && uv_now(w->loop) >= w->past[i].grace_until_ms);
 	name_router(w, s, object);
-	if (s->is_up)
+	if (s->is_up || is_drained(w, s))
 		node_trouble_end(w->parts.troubles, TROUBLE_BGP_DOWN, object);
 	else if (is_evaluated)
 		node_trouble_begin(w->parts.troubles, TROUBLE_BGP_DOWN, object, "%s", explain_session(w, i, why));
-	if (s->bfd != BFD_DOWN)
+	if (s->bfd != BFD_DOWN || is_drained(w, s))
 		node_trouble_end(w->parts.troubles, TROUBLE_BFD_DOWN, object);
 	else if (is_evaluated && uv_now(w->loop) >= w->past[i].bfd_grace_until_ms)
 		node_trouble_begin(w->parts.troubles, TROUBLE_BFD_DOWN, object,

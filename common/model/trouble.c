@@ -103,3 +103,20 @@ bool trouble_read_event(const struct cluster_event *e, struct trouble *ret_troub
 	*ret_is_over = is_over;
 	return true;
 }
+
+void trouble_name_gateway(bool is_ip6, const char *name, char ret_object[NAME_BYTES])
+{
+	text_format(ret_object, NAME_BYTES, "IPv%d gateway %s", is_ip6 ? 6 : 4, name);
+}
+
+bool trouble_has_drained(const struct trouble *items, uint32_t n, const char *name)
+{
+	char object[NAME_BYTES];
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		trouble_name_gateway(is_ip6, name, object);
+		const struct trouble *t = trouble_lookup(items, n, TROUBLE_GATEWAY_DRAINED, object);
+		if (t != nullptr && cause_has_other_gateways(t->cause))
+			return true;
+	}
+	return false;
+}

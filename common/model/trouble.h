@@ -50,6 +50,12 @@ const struct trouble *trouble_lookup(const struct trouble *items, uint32_t n, en
 const struct trouble *trouble_lookup_word(const struct trouble *items, uint32_t n, const char *what,
                                           const char *object);
 
+// Writes the object of the troubles gateway-unused and gateway-drained. `name` is the gateway's address, or what stands
+// for it on an unnumbered link.
+void trouble_name_gateway(bool is_ip6, const char *name, char ret_object[NAME_BYTES]);
+// Returns true if the troubles say that the gateway of this name is drained, and that others are used instead.
+bool trouble_has_drained(const struct trouble *items, uint32_t n, const char *name);
+
 // Returns the event for the beginning of a trouble. The event's object is the node, so the trouble's object goes before
 // the cause, as in "[router 10.0.0.1] ".
 struct cluster_event trouble_make_begin_event(const struct trouble *t, const char *node);

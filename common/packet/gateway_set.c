@@ -141,12 +141,15 @@ static void evaluate_family(struct gateway_set *s, const struct gateway_list *li
 			observe_gateway(&s->histories[is_ip6][i], list->of[is_ip6][i], e, find_router(list, is_ip6, i), is_ip6);
 	const uint32_t used = gateway_rule_choose(facts, n);
 	uint64_t view = 0;
+	uint32_t drained = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const bool is_used = (used >> i & 1) != 0;
 		list->of[is_ip6][i]->is_avoided = !is_used && used != 0; // the first to answer need not wait for the next call
 		list->of[is_ip6][i]->has_bfd = facts[i].bfd == GATEWAY_PROOF_PRESENT;
 		view |= (uint64_t)(gateway_rule_state(&facts[i], is_used) | (is_used ? VIEW_USED : 0)) << i * VIEW_BITS;
+		drained |= (uint32_t)facts[i].is_drained << i;
 	}
+	atomic_store_explicit(&s->drained_views[is_ip6], drained, memory_order_relaxed);
 	atomic_store_explicit(&s->views[is_ip6], view, memory_order_relaxed);
 }
 
@@ -179,7 +182,7 @@ void gateway_set_put_routes(struct gateway_set *s, struct gateway_routes routes)
 
 struct gateway_view gateway_set_view(const struct gateway_set *s, bool is_ip6)
 {
-	struct gateway_view view = { .used = 0 };
+	struct gateway_view view = { .drained = atomic_load_explicit(&s->drained_views[is_ip6], memory_order_relaxed) };
 	uint64_t word = atomic_load_explicit(&s->views[is_ip6], memory_order_relaxed);
 	for (uint32_t i = 0; i < NEIGHBOR_MAX; i++, word >>= VIEW_BITS) {
 		view.states[i] = (enum gateway_state)(word % VIEW_USED);

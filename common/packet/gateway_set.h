@@ -41,8 +41,17 @@ static inline uint32_t gateway_bit(bool is_ip6, uint32_t i)
 // The result for one family.
 struct gateway_view {
 	uint32_t used; // a bit for each position
+	uint32_t drained; // likewise, whatever worse fault the gateway has had since
 	enum gateway_state states[NEIGHBOR_MAX];
 };
+
+// Returns true if the gateway at this position was drained and has stopped since, while others carry the traffic. That
+// is maintenance, and no fault.
+static inline bool gateway_view_is_in_maintenance(const struct gateway_view *v, uint32_t at)
+{
+	const bool is_avoided = v->used != 0 && (v->used >> at & 1) == 0;
+	return (v->drained >> at & 1) != 0 && v->states[at] < GATEWAY_RETURNING && is_avoided;
+}
 
 struct gateway_history {
 	struct mono_time routed_at; // when it last had its default route
@@ -58,6 +67,7 @@ struct gateway_set {
 	_Atomic uint32_t drained[2];
 	_Atomic uint32_t not_peers;
 	_Atomic uint64_t views[2];
+	_Atomic uint32_t drained_views[2];
 	struct gateway_history histories[2][NEIGHBOR_MAX];
 };
 

@@ -40,7 +40,8 @@ static void report_problem(struct failover_watch *w, const char *kind, const cha
 
 static bool is_lost(const struct failover_watch *w, uint32_t link, bool is_ip6)
 {
-	return gateway_set_view(link_ports_gateways(w->parts.ports->links), is_ip6).states[link] == GATEWAY_SILENT;
+	const struct gateway_view view = gateway_set_view(link_ports_gateways(w->parts.ports->links), is_ip6);
+	return view.states[link] == GATEWAY_SILENT && !gateway_view_is_in_maintenance(&view, link);
 }
 
 static void look_at_links(uv_timer_t *timer)

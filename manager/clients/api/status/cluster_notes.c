@@ -119,24 +119,39 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 	}
 }
 
-// Notes each drained gateway once, and names a node that still uses it if there is one.
+// Makes the note about gateways that are drained in the same way. `gateways` has their objects as its keys.
+static json_t *describe_drain(const char *cause, json_t *gateways)
+{
+	const char *first = json_object_iter_key(json_object_iter(gateways));
+	const size_t n_others = json_object_size(gateways) - 1;
+	const char *user = json_string_value(json_object_get(gateways, first));
+	char others[48] = "";
+	if (n_others > 0)
+		text_format(others, sizeof others, " (and %zu more gateway address%s)", n_others, n_others > 1 ? "es" : "");
+	if (cause_has_other_gateways(cause))
+		return json_sprintf("%s%s: %s", first, others, cause);
+	return json_sprintf("%s of %s%s: %s", first, user, others, cause);
+}
+
+// A leaf has an address in each family and on each routed link, so there is one note for each cause. If a node still
+// uses a drained gateway, the note names that node.
 static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 {
-	json_auto_t *texts = json_object();
+	json_auto_t *causes = json_object();
 	for (uint32_t i = 0; nodes != nullptr && i < nodes->n; i++) {
 		const struct node_status *node = &nodes->items[i];
-		for (uint32_t k = 0; k < node->n_troubles; k++) {
-			const struct trouble *t = &node->troubles[k];
+		for (const struct trouble *t = node->troubles; t < node->troubles + node->n_troubles; t++) {
 			if (!trouble_is(t, TROUBLE_GATEWAY_DRAINED))
 				continue;
-			if (!cause_has_other_gateways(t->cause))
-				json_object_set_new(texts, t->object, json_sprintf("%s of %s: %s", t->object, node->name, t->cause));
-			else if (json_object_get(texts, t->object) == nullptr)
-				json_object_set_new(texts, t->object, json_sprintf("%s: %s", t->object, t->cause));
+			if (json_object_get(causes, t->cause) == nullptr)
+				json_object_set_new(causes, t->cause, json_object());
+			json_object_set_new(json_object_get(causes, t->cause), t->object, json_string(node->name));
 		}
 	}
-	for (void *at = json_object_iter(texts); at != nullptr; at = json_object_iter_next(texts, at))
-		add_named_note(notes, CLUSTER_NOTE_LEAF_DRAINED, json_incref(json_object_iter_value(at)));
+	for (void *at = json_object_iter(causes); at != nullptr; at = json_object_iter_next(causes, at))
+		if (json_object_size(json_object_iter_value(at)) > 0)
+			add_named_note(notes, CLUSTER_NOTE_LEAF_DRAINED,
+			               describe_drain(json_object_iter_key(at), json_object_iter_value(at)));
 }
 
 static bool has_plain_hash6(const struct store *state)

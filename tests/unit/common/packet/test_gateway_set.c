@@ -282,6 +282,24 @@ START_TEST(a_router_that_is_heard_is_asked_once_a_second_in_each_family)
 }
 END_TEST
 
+START_TEST(a_drained_leaf_that_stops_is_in_maintenance_while_another_is_used)
+{
+	start_routers(2, BOTH, BOTH);
+	w.routes.has_default[0] = B;
+	AFTER(STEP_MS, B, GATEWAY_NO_ROUTE);
+	struct gateway_view view = gateway_set_view(&w.set, true);
+	ck_assert(!gateway_view_is_in_maintenance(&view, 0));
+	w.routes.drained[0] = A;
+	AFTER(STEP_MS, B, GATEWAY_NO_ROUTE);
+	view = gateway_set_view(&w.set, true);
+	ck_assert(gateway_view_is_in_maintenance(&view, 0) && !gateway_view_is_in_maintenance(&view, 1));
+	w.sending = A;
+	pass_ms(5000);
+	view = gateway_set_view(&w.set, true);
+	ck_assert(!gateway_view_is_in_maintenance(&view, 0));
+}
+END_TEST
+
 SUITE_MAIN("gateway-set", a_router_that_is_heard_is_asked_once_a_second_in_each_family,
            without_bgp_a_dead_router_is_left_and_returns_after_a_hold_down,
            a_returning_router_is_better_than_a_silent_one, a_router_that_sends_but_does_not_hear_is_left,
@@ -292,4 +310,4 @@ SUITE_MAIN("gateway-set", a_router_that_is_heard_is_asked_once_a_second_in_each_
            without_any_default_route_the_last_router_is_kept_for_a_while_and_then_all_are_used,
            a_family_with_default_routes_of_its_own_follows_those, a_gateway_that_is_no_peer_any_more_only_has_to_answer,
            a_drained_leaf_is_left_unless_no_other_can_deliver,
-           a_family_with_default_routes_of_its_own_is_drained_by_those, each_of_the_most_gateways_can_be_the_last_one)
+           a_family_with_default_routes_of_its_own_is_drained_by_those, each_of_the_most_gateways_can_be_the_last_one, a_drained_leaf_that_stops_is_in_maintenance_while_another_is_used)

@@ -1183,6 +1183,62 @@ START_TEST(a_full_list_of_troubles_says_that_there_may_be_more)
 }
 END_TEST
 
+START_TEST(a_router_without_bgp_is_one_finding_and_one_note_if_it_was_drained)
+{
+	struct store state;
+	struct trouble lost[] = { trouble_of(TROUBLE_BGP_DOWN, "router 10.0.1.1", "it refuses"),
+		                      trouble_of(TROUBLE_BFD_DOWN, "router 10.0.1.1", "no BFD"),
+		                      trouble_of(TROUBLE_GATEWAY_UNUSED, "IPv4 gateway 10.0.1.1", "no route") };
+	struct trouble drained[] = {
+		trouble_of(TROUBLE_GATEWAY_DRAINED, "IPv4 gateway 10.0.1.1", "stopped; " TROUBLE_OTHER_GATEWAYS),
+		trouble_of(TROUBLE_GATEWAY_DRAINED, "IPv6 gateway fe80::1", "stopped; " TROUBLE_OTHER_GATEWAYS)
+	};
+	struct bgp_session sessions[] = { { .router = test_addr("10.0.1.1") },
+		                              { .router = test_addr("10.0.1.2"), .is_up = true } };
+	struct node_status items[] = { mux_in("mux1", "announcing"), host_in("host1", "ready"), host_in("host2", "ready") };
+	for (uint32_t i = 0; i < 3; i++) {
+		items[i].troubles = lost;
+		items[i].n_troubles = 3;
+		items[i].sessions = sessions;
+		items[i].n_sessions = 2;
+	}
+	store_init(&state);
+	play_managers(1, 1, 1);
+	const struct node_list nodes = { 3, items };
+	const struct status_facts facts = { .managers = &managers, .state = &state, .nodes = &nodes };
+	print_page(&facts);
+	ck_assert_msg(strstr(page, "1 thing is wrong\nFAIL  router 10.0.1.1: 3 nodes have no BGP") == page, "%s", page);
+	ck_assert_ptr_nonnull(strstr(page, "it refuses"));
+	items[0].troubles = drained; // only the mux knows
+	items[0].n_troubles = 2;
+	print_page(&facts);
+	ck_assert_msg(strstr(page, "all is well") == page && strstr(page, "(and 1 more gateway") != nullptr, "%s", page);
+	items[2].n_sessions = 1; // it has no other router
+	print_page(&facts);
+	ck_assert_msg(strstr(page, "FAIL  host host2") != nullptr && strstr(page, "host host1") == nullptr, "%s", page);
+	store_fini(&state);
+}
+END_TEST
+
+START_TEST(a_prefix_that_several_muxes_miss_is_one_finding_about_its_host)
+{
+	struct store state;
+	struct findings f;
+	struct trouble reported[] = { trouble_of(TROUBLE_PREFIX_UNREACHED, "host1", "no route"),
+		                          trouble_of(TROUBLE_NETWORKS_UNROUTED, "198.18.0.0/15", "no ping") };
+	struct node_status items[] = { mux_in("mux1", "announcing"), mux_in("mux2", "announcing") };
+	items[0].troubles = items[1].troubles = reported;
+	items[0].n_troubles = items[1].n_troubles = 2;
+	store_init(&state);
+	play_managers(1, 1, 1);
+	const struct node_list nodes = { 2, items };
+	ck_assert_int_eq(findings_make(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes }, &f), 0);
+	ck_assert_str_eq(list(&f), "prefix-unreached host host1: no route\nnetworks-unrouted prefix 198.18.0.0/15: no ping");
+	findings_fini(&f);
+	store_fini(&state);
+}
+END_TEST
+
 SUITE_MAIN(
 	"findings", a_dead_server_is_one_finding_with_one_repair, a_closed_port_never_suggests_replacing_a_server_that_runs,
 	a_server_that_is_cut_off_blames_no_other, a_declared_standby_is_ready_and_any_other_blocked_server_is_not,
@@ -1204,4 +1260,4 @@ SUITE_MAIN(
 	neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy, bgp_sessions_of_all_muxes_are_counted,
 	a_router_that_several_nodes_have_lost_is_one_finding,
 	a_router_that_reports_big_packets_is_quoted_once_and_no_link_is_blamed, the_screen_stays_short_with_20000_vips,
-	json_has_the_same_keys_with_and_without_a_leader, a_full_list_of_troubles_says_that_there_may_be_more)
+	json_has_the_same_keys_with_and_without_a_leader, a_full_list_of_troubles_says_that_there_may_be_more, a_router_without_bgp_is_one_finding_and_one_note_if_it_was_drained, a_prefix_that_several_muxes_miss_is_one_finding_about_its_host)
