@@ -56,6 +56,20 @@ class Guests(unittest.TestCase):
             {script}
             {NETWORKD}""")
 
+    @long_tier
+    def test_a_subnet_that_hides_the_resolver_has_names_too(self):
+        self.begin()
+        self.lab.exec("mgr1", "ip", "route", "add", "198.18.0.0/15", "via", "10.0.0.1")
+        self.lab.create_network("prod", "shop", ("10.0.0.0/24", "fd15::/64"))
+        self.start_resolver()
+        self.announce_resolver()
+        self.join("vm1-1", "prod", "shop")
+        self.join("vm2-2", "prod", "shop", "--address", RESOLVER)
+        for transport in "+notcp", "+tcp":
+            question = "dig", "+short", "+time=2", transport, "@169.254.53.11", "vm2-2.prod.internal"
+            eventually(lambda q=question: self.lab.exec("vm1-1", *q, check=False).stdout.split() == [RESOLVER], "the alias answers")
+        self.lab.exec("vm1-1", "ping", "-c1", "-W5", RESOLVER)
+
     @in_ci
     def test_each_network_resolves_its_own_names_even_without_managers(self):
         self.begin()

@@ -225,6 +225,29 @@ static int find_prefix(const struct ip_prefix *list, uint32_t n, const struct ip
 	return -1;
 }
 
+struct ip_addr network_resolver_address(const struct network *n, const struct cluster_settings *s, uint32_t i)
+{
+	static const uint8_t start4[] = { 169, 254, 53 };
+	static const uint8_t start6[] = { 0xfd, 0x00, 0xa9, 0xfe, 0x00, 0x53, 0x00, 0x00 };
+	struct ip_addr alias = s->resolvers[i].address;
+	if (network_find_subnet(n, &alias) < 0)
+		return alias;
+	const bool is_v4 = ip_addr_is_v4(&alias);
+	if (is_v4)
+		memcpy(alias.bytes + sizeof alias.bytes - sizeof(be32), start4, sizeof start4);
+	else
+		memcpy(alias.bytes, start6, sizeof start6);
+	for (uint8_t *counter = &alias.bytes[is_v4 ? 14 : 5];; ++*counter) {
+		bool is_taken = network_find_subnet(n, &alias) >= 0;
+		for (uint32_t k = 0; k < i; k++) {
+			const struct ip_addr earlier = network_resolver_address(n, s, k);
+			is_taken |= ip_addr_equal(&earlier, &alias);
+		}
+		if (!is_taken || *counter == UINT8_MAX)
+			return alias;
+	}
+}
+
 int network_find_subnet(const struct network *n, const struct ip_addr *address)
 {
 	return find_prefix(n->subnets, n->n_subnets, address);

@@ -96,6 +96,13 @@ bool network_route_is_wide(const struct network *n, const struct network_route *
 #define NETWORK_DOMAIN_BYTES (NAME_BYTES + sizeof ".internal")
 bool network_format_domain(const struct network *n, char buf[NETWORK_DOMAIN_BYTES]);
 
+struct cluster_settings;
+
+// Returns the address at which the network's members reach the site's i-th resolver. That is its own, unless a subnet
+// hides it. It then has an alias with the same end: 10.0.0.11 becomes 169.254.53.11, and fd00:1::11 becomes
+// fd00:a9fe:53::11. An alias that another resolver has, or that a subnet hides too, counts up from 53.
+struct ip_addr network_resolver_address(const struct network *n, const struct cluster_settings *s, uint32_t i);
+
 // Returns the index of the subnet that holds a private address, or -1 if none does.
 int network_find_subnet(const struct network *n, const struct ip_addr *address);
 // Returns the index of the block that holds a DIP, or -1 if none does.

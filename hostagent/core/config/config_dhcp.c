@@ -32,10 +32,14 @@ static void put_member_lease(const struct cluster_settings *settings, const stru
 	memset(dhcp->dns, 0, sizeof dhcp->dns);
 	for (uint32_t i = 0; i < network->n_dns; i++)
 		add_resolver(dhcp, &network->dns[i]);
-	for (uint32_t i = 0; network->n_dns == 0 && i < settings->n_resolvers; i++)
-		if (network_find_subnet(network, &settings->resolvers[i].address) < 0)
-			add_resolver(dhcp, &settings->resolvers[i].address);
-	if (cluster_settings_find_resolver(settings, &dhcp->dns[0]) < 0 || !network_format_domain(network, dhcp->domain))
+	bool knows_names = false;
+	for (uint32_t i = 0; i < settings->n_resolvers; i++) {
+		const struct ip_addr resolver = network_resolver_address(network, settings, i);
+		if (network->n_dns == 0)
+			add_resolver(dhcp, &resolver);
+		knows_names |= ip_addr_equal(&resolver, &dhcp->dns[0]);
+	}
+	if (!knows_names || !network_format_domain(network, dhcp->domain))
 		dhcp->domain[0] = '\0';
 }
 

@@ -60,6 +60,22 @@ static const struct network *find_network(const struct config_build *b, const st
 	return nullptr;
 }
 
+static void add_aliases(struct config_build *b, const struct network *network, struct agent_network *n)
+{
+	const struct cluster_settings *settings = &b->store->settings;
+	for (uint32_t i = 0; i < settings->n_resolvers; i++) {
+		const struct ip_addr *real = &settings->resolvers[i].address;
+		const struct ip_addr alias = network_resolver_address(network, settings, i);
+		if (ip_addr_equal(&alias, real))
+			continue;
+		struct resolver_alias *a = &n->aliases[n->n_aliases++];
+		a->is_ip6 = !ip_addr_is_v4(real);
+		memcpy(a->real, wire_bytes(real), a->is_ip6 ? IP6_ADDR_BYTES : sizeof(be32));
+		memcpy(a->alias, wire_bytes(&alias), a->is_ip6 ? IP6_ADDR_BYTES : sizeof(be32));
+		b->config->is_unusual[a->is_ip6][a->alias[0]] = true; // so that the port looks at it
+	}
+}
+
 // Adds the network if it is new.
 static const struct agent_network *take_network(struct config_build *b, const struct network *network)
 {
@@ -79,6 +95,7 @@ static const struct agent_network *take_network(struct config_build *b, const st
 		prefix_swap_add(&n->to_vm, network->blocks[i].addr.bytes, subnet->addr.bytes, subnet->bits);
 		mark_prefix(c, subnet);
 	}
+	add_aliases(b, network, n);
 	return n;
 }
 

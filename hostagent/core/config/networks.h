@@ -6,14 +6,24 @@
 #pragma once
 
 #include "common/model/ip_addr.h"
+#include "common/model/settings.h"
 #include "common/packet/prefix_swap.h"
 #include "hostagent/core/config/route_table.h"
+
+// A resolver of the site that a subnet hides. Both addresses are as a packet has them: IPv4 takes the first 4 bytes.
+struct resolver_alias {
+	uint8_t real[IP6_ADDR_BYTES];
+	uint8_t alias[IP6_ADDR_BYTES]; // for the members
+	bool is_ip6;
+};
 
 struct agent_network {
 	struct prefix_swap to_vm; // from blocks to subnets
 	struct prefix_swap from_vm;
 	struct route_table *routes; // NULL: it has none
 	struct ip_addr id; // in the store
+	uint32_t n_aliases;
+	struct resolver_alias aliases[LIMIT_RESOLVERS];
 };
 
 // Returns true if the address is a DIP or a private VIP of this network.

@@ -62,11 +62,6 @@ static void warn_of_routes(const struct cluster_settings *settings, const struct
 
 static void warn_of_resolvers(const struct cluster_settings *settings, const struct network *n, json_t *list)
 {
-	for (uint32_t i = 0; n->n_dns == 0 && i < settings->n_resolvers; i++)
-		if (network_find_subnet(n, &settings->resolvers[i].address) >= 0)
-			json_array_append_new(
-				list, json_sprintf("subnets: they hide the site's resolver %s, so DHCP does not announce it",
-			                       IP_ADDR_TEXT(&settings->resolvers[i].address)));
 	for (uint32_t i = 0; settings->announces_on_segment && i < n->n_dns; i++)
 		if (network_find_subnet(n, &n->dns[i]) < 0 && cluster_settings_find_resolver(settings, &n->dns[i]) < 0)
 			json_array_append_new(

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/network/port.h"
 
+#include "common/packet/address_nat.h"
 #include "common/packet/arp.h"
 #include "common/packet/ip_layout.h"
 #include "common/packet/parse.h"
@@ -88,12 +89,44 @@ static bool error_passes(const struct crossing *x, uint8_t *packet, uint32_t n_b
 	       header_passes(x, packet + ip_layout_quote_off(&l, packet, n_bytes), swapped / SWAPPED_QUOTED_SOURCE);
 }
 
+// Translates between a hidden resolver and its alias, if one of them is the far end of this packet. Returns the bits of
+// enum prefix_swapped for the addresses that it has replaced.
+static uint32_t swap_resolver(const struct crossing *x, uint8_t *packet, uint32_t n_bytes, uint32_t swapped)
+{
+	const bool is_to_vm = x->swap == &x->network->to_vm;
+	const struct ip_layout l = ip_layout_read(packet, n_bytes);
+	const uint32_t far = is_to_vm ? SWAPPED_SOURCE : SWAPPED_DESTINATION;
+	const uint32_t quoted_far = is_to_vm ? SWAPPED_QUOTED_DESTINATION : SWAPPED_QUOTED_SOURCE;
+	const uint8_t *addr = packet + l.addrs_off + (is_to_vm ? 0 : l.addr_bytes);
+	const uint32_t quoted_off = ip_layout_quote_off(&l, packet, n_bytes) + l.addrs_off + (is_to_vm ? l.addr_bytes : 0);
+	const bool may_quote = (swapped & (SWAP_HAS_QUOTE | quoted_far)) == SWAP_HAS_QUOTE;
+	uint32_t replaced = 0;
+	for (const struct resolver_alias *a = x->network->aliases; a < x->network->aliases + x->network->n_aliases; a++) {
+		const uint8_t *from = is_to_vm ? a->real : a->alias;
+		const uint8_t *to = is_to_vm ? a->alias : a->real;
+		if (a->is_ip6 != x->is_ip6)
+			continue;
+		if (may_quote && memcmp(packet + quoted_off, from, l.addr_bytes) == 0) {
+			address_nat_rewrite_quoted(packet, n_bytes, is_to_vm ? NAT_DESTINATION : NAT_SOURCE, to);
+			replaced |= quoted_far;
+		}
+		// An error that quotes a member with the resolver's address would get its quote rewritten too.
+		if ((swapped & (far | quoted_far)) == 0 && memcmp(addr, from, l.addr_bytes) == 0) {
+			address_nat_rewrite(packet, n_bytes, is_to_vm ? NAT_SOURCE : NAT_DESTINATION, to);
+			replaced |= far;
+		}
+	}
+	return replaced;
+}
+
 static bool frame_passes(struct crossing *x, uint8_t *frame, uint32_t n_bytes, uint32_t swapped)
 {
 	if ((swapped & SWAP_NOT_IP) != 0)
 		return swap_arp(x, frame, n_bytes);
 	uint8_t *packet = frame + ETH_BYTES;
 	x->is_ip6 = packet[0] >> 4 == 6;
+	if (x->network->n_aliases > 0)
+		swapped |= swap_resolver(x, packet, n_bytes - ETH_BYTES, swapped);
 	if ((swapped & SWAP_HAS_QUOTE) != 0)
 		return error_passes(x, packet, n_bytes - ETH_BYTES, swapped);
 	return header_passes(x, packet, swapped) && swap_nd_target(x, packet, n_bytes - ETH_BYTES);

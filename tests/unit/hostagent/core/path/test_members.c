@@ -762,6 +762,47 @@ START_TEST(explain_follows_a_packet_through_the_port)
 }
 END_TEST
 
+START_TEST(a_resolver_that_the_subnet_hides_is_reached_at_an_alias)
+{
+	uint8_t renewal[244] = { 1, 1, 6, [12] = 10, 0, 0, 5, [236] = 99, 130, 83, 99, 53, 1, 3, 255 };
+	for (int family = 0; begin(family); family++) {
+		const char *alias = is_ip6 ? "fd00:a9fe:53::6" : "169.254.53.6";
+		struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
+		c.settings.resolvers[c.settings.n_resolvers++].address = test_addr(addr("10.0.0.6")); // as DB has it
+		c.settings.resolvers[c.settings.n_resolvers++].address = test_addr(addr("10.0.5.6"));
+		fixture_change(&f, c);
+		const struct test_tuple t = members_tuple(WEB, addr("10.0.0.5"), 4000, alias, 53);
+		const struct test_frame query = test_udp(&t, nullptr, 32);
+		const uint32_t n_bytes = is_ip6 ? IP6_ADDR_BYTES : 4;
+		const struct ip_addr wanted = test_addr(alias);
+		const uint8_t *alias_bytes = wanted.bytes + IP6_ADDR_BYTES - n_bytes;
+		const uint32_t src_off = is_ip6 ? 8 : 12;
+		EXPECT(WEB, query, UPLINK, WEB_DIP, "10.0.0.6");
+		last = pass(UPLINK, udp(UPLINK, "10.0.0.6", 53, WEB_DIP, 4000));
+		ck_assert(last.verdict == AGENT_TO_VM && test_checksums_ok(last.frame, last.len, nullptr));
+		ck_assert_mem_eq(last.frame + ETH_BYTES + src_off, alias_bytes, n_bytes);
+		last = pass(UPLINK, error(UPLINK, "10.0.0.6", WEB_DIP, udp(UPLINK, WEB_DIP, 4000, "10.0.0.6", 53)));
+		ck_assert(last.verdict == AGENT_TO_VM && test_checksums_ok(last.frame, last.len, nullptr));
+		ck_assert_mem_eq(l4_of(last) + 8 + src_off + n_bytes, alias_bytes, n_bytes);
+		EXPECT_STOPPED(UPLINK, udp(UPLINK, "10.0.0.6", 22, WEB_DIP, 4000));
+		const struct test_tuple to_ssh = members_tuple(WEB, addr("10.0.0.5"), 4000, alias, 22);
+		last = pass(WEB, test_udp(&to_ssh, nullptr, 32));
+		ck_assert_int_ne(last.verdict, AGENT_TO_UPLINK);
+		EXPECT(WEB, udp(WEB, "10.0.0.5", 4000, "10.0.0.6", 53), DB, "10.0.0.5", "10.0.0.6");
+		EXPECT(DB, udp(DB, "10.0.0.6", 53, "10.0.0.5", 4000), WEB, "10.0.0.6", "10.0.0.5");
+		if (is_ip6)
+			continue;
+		c = members_network("shop");
+		c.network->n_dns = 0;
+		fixture_change(&f, c);
+		memcpy(renewal + 28, web_mac(), MAC_BYTES);
+		const struct test_tuple to_agent = members_tuple(WEB, "10.0.0.5", DHCP_CLIENT_PORT, "169.254.0.1", DHCP_SERVER_PORT);
+		last = pass(WEB, test_udp(&to_agent, renewal, sizeof renewal));
+		ck_assert(answer_has("\x06\x08\xa9\xfe\x35\x06\xa9\xfe\x36\x06", 10) && answer_has("prod.internal", 13));
+	}
+}
+END_TEST
+
 SUITE_MAIN("agent members", a_subnet_may_have_the_addresses_of_any_block,
            the_walls_of_members_come_with_the_first_one_and_outlast_updates, a_plain_vm_cannot_pass_for_a_member,
            a_floating_prefix_opens_no_network_to_its_vm, an_http_probe_names_the_private_address,
@@ -780,4 +821,4 @@ SUITE_MAIN("agent members", a_subnet_may_have_the_addresses_of_any_block,
            dhcp_gives_the_private_address_and_the_subnets_mask_gateway_and_resolver,
            a_further_nic_gets_no_default_route_and_as_many_of_its_networks_routes_as_fit,
            a_large_frame_between_members_passes_whole, a_capture_shows_the_addresses_that_the_vm_sees,
-           explain_follows_a_packet_through_the_port)
+           explain_follows_a_packet_through_the_port, a_resolver_that_the_subnet_hides_is_reached_at_an_alias)
