@@ -2,6 +2,7 @@
 
 #include "common/base/scope.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/schema.h"
 #include "common/model/value_text.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/prefix_rules.h"
@@ -264,6 +265,33 @@ int network_rules_allocate(const struct network_facts *f, struct network *networ
 	return 0;
 }
 
+// Returns true if members of this family could not reach each other, because every host has a dedicated uplink without
+// such an address. The members of a single host need none.
+static bool do_hosts_lack_family(const struct store *store, const struct ip_addr *family)
+{
+	for (uint32_t i = 0; i < store->hosts.n; i++) {
+		const struct node_info *host = store_host(store, i);
+		if (host->is_shared || ip_addr_is_same_family(&host->addr, family))
+			return false;
+		if (!ip_addr_is_v4(family) && !ip_addr_is_unspecified(&host->addr6))
+			return false;
+	}
+	return store->hosts.n > 1;
+}
+
+static int check_families(const struct store *store, const struct network *network, struct error *err)
+{
+	for (uint32_t i = 0; store->schema >= SCHEMA_EXPLICIT && i < network->n_subnets; i++) {
+		const struct ip_addr *addr = &network->subnets[i].addr;
+		if (network->blocks[i].bits == 0 && do_hosts_lack_family(store, addr))
+			return error_set(err, ERR_CONFLICT,
+			                 "subnets[%u]: no host has an IPv%d address, so its VMs could not reach each other; leave it "
+			                 "out, or have an operator add that family: docs/guides/maintenance.md",
+			                 i, ip_addr_is_v4(addr) ? 4 : 6);
+	}
+	return 0;
+}
+
 static int check_rests(const struct network_facts *f, struct error *err)
 {
 	if (store_lookup(f->store, &(struct object_key){ .kind = OBJECT_BLOCK_REST }) != nullptr)
@@ -295,6 +323,7 @@ static int check_put(const struct network_facts *f, struct change *c, const stru
 		TRY(check_freed_blocks(f, c, old, err));
 	if (find_equal(network->blocks, network->n_blocks, &(struct ip_prefix){}) < 0) // no subnet needs a new block
 		return 0;
+	TRY(check_families(f->store, network, err));
 	TRY(check_quota(f, old, network, is_by_tenant, err));
 	return check_rests(f, err);
 }

@@ -860,6 +860,20 @@ START_TEST(after_a_restore_members_go_on_and_new_blocks_wait_for_all_nodes)
 }
 END_TEST
 
+START_TEST(a_new_subnet_needs_a_host_with_its_family)
+{
+	begin();
+	state.store.schema = SCHEMA_EXPLICIT;
+	REFUSED(put(OPERATOR, put_network("shop", "test", PROD)), ERR_CONFLICT, "no host has an IPv6 address");
+	ALLOWED(put(OPERATOR, put_network("shop", "prod", PROD " 10.0.1.0/24")));
+	struct change host = put_routing_host("host2", "10.0.0.22");
+	host.node.addr6 = test_addr("2001:db8::22");
+	ALLOWED(put(OPERATOR, host));
+	ALLOWED(put(OPERATOR, put_network("shop", "test", PROD)));
+	cluster_state_fini(&state);
+}
+END_TEST
+
 SUITE_MAIN("manager-networks", a_group_that_is_named_like_a_dip_keeps_its_name_when_the_block_is_freed,
            a_subnet_gets_the_lowest_aligned_block_and_keeps_it, a_network_without_room_says_what_the_operator_can_do,
            a_freed_block_rests_until_its_version_is_acknowledged, a_subnet_or_network_in_use_stays,
@@ -880,4 +894,4 @@ SUITE_MAIN("manager-networks", a_group_that_is_named_like_a_dip_keeps_its_name_w
            a_change_can_be_bound_to_the_version_of_a_network, readers_find_the_networks_of_their_tenants_and_no_others,
            events_keep_their_private_addresses_when_the_block_goes_to_another_network,
            a_refusal_that_grows_too_long_is_cut, only_the_hosts_of_a_tenant_hear_of_its_networks_and_members,
-           after_a_restore_members_go_on_and_new_blocks_wait_for_all_nodes)
+           after_a_restore_members_go_on_and_new_blocks_wait_for_all_nodes, a_new_subnet_needs_a_host_with_its_family)
