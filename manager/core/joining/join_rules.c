@@ -58,6 +58,26 @@ bool join_rules_is_member(const struct store *s, const struct join_machine *m, c
 	return node != nullptr && ip_addr_equal(&node->addr, &m->addr) && ip_addr_equal(&node->addr6, &m->addr6);
 }
 
+bool join_rules_adds_address(const struct store *s, const struct join *j)
+{
+	const struct join_machine *m = &j->machine;
+	uint32_t roles = 0;
+	if (s->schema < SCHEMA_EXPLICIT || !ip_addr_is_v4(&m->addr) || ip_addr_is_unspecified(&m->addr6))
+		return false;
+	for (unsigned role = JOIN_MUX; role <= JOIN_AGENT; role++) {
+		const struct node_info *node = lookup_by_name(s, kinds[role], m->name);
+		if (node == nullptr)
+			continue;
+		const bool has_both = ip_addr_equal(&node->addr, &m->addr) && ip_addr_equal(&node->addr6, &m->addr6);
+		const bool has_one = ip_addr_is_unspecified(&node->addr6) &&
+		                     (ip_addr_equal(&node->addr, &m->addr) || ip_addr_equal(&node->addr, &m->addr6));
+		if (j->keys[role][0] != '\0' || (!has_both && !has_one))
+			return false;
+		roles |= 1u << role;
+	}
+	return roles != 0 && roles == j->roles;
+}
+
 // Returns the roles without which the join fails.
 static uint32_t needed_roles(const struct join *j)
 {
@@ -268,6 +288,49 @@ static int expand_first(const struct join_facts *f, const struct token *token, s
 	return join_prefixes_grant(f->store, token, j, changes, err);
 }
 
+static int check_may_add_address(const struct join_facts *f, const struct token *token, const struct join *j,
+                                 struct error *err)
+{
+	if (tenant_rules_is_tenants_agent(f->store, j->machine.name))
+		return error_set(err, ERR_DENIED, "address: a tenant's machine first needs `anantactl host set %s --address`",
+		                 j->machine.name);
+	if (token->tenant[0] != '\0' || token->replaces[0] != '\0')
+		return error_set(err, ERR_DENIED, "token %s cannot add an address; `anantactl token create` makes one that can",
+		                 token->id);
+	TRY(check_addr(f, j, &j->machine.addr, err));
+	return check_addr(f, j, &j->machine.addr6, err);
+}
+
+// Gives a member's nodes their second address. The token is the operator's consent, since a node may not choose an
+// address by itself. A repetition costs no use.
+static int expand_address(const struct join_facts *f, const struct token *token, const struct join *j,
+                          struct change_list *changes, struct error *err)
+{
+	const struct join_machine *m = &j->machine;
+	const uint32_t n_before = changes->n;
+	for (unsigned role = JOIN_MUX; role <= JOIN_AGENT; role++) {
+		const struct node_info *node = lookup_by_name(f->store, kinds[role], m->name);
+		if (node == nullptr || !ip_addr_is_unspecified(&node->addr6))
+			continue;
+		TRY(check_may_add_address(f, token, j, err));
+		struct change put = { .key = object_key_of(kinds[role], node), .node = *node };
+		put.node.addr = m->addr;
+		put.node.addr6 = m->addr6;
+		TRY(change_list_append(changes, &put));
+	}
+	TRY(changes->n > n_before ? append_use(*token, changes, err) : change_list_append_copy(changes, OBJECT_TOKEN, token));
+	const struct join *record = lookup_by_name(f->store, OBJECT_JOIN, m->name);
+	if (record == nullptr) { // a restored site has none, so the token takes its place
+		change_fini(&changes->items[0]);
+		changes->items[0] = changes->items[--changes->n];
+		return 0;
+	}
+	*changes->items[0].join = *record;
+	changes->items[0].join->machine.addr = m->addr;
+	changes->items[0].join->machine.addr6 = m->addr6;
+	return 0;
+}
+
 static int check_fabric(const struct store *s, const struct join *j, struct error *err)
 {
 	if (!j->machine.is_dedicated && j->machine.n_prefixes == 0)
@@ -301,6 +364,10 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 	*ret_roles = j.roles;
 	if (j.roles == JOIN_AS_TENANT)
 		return expand_certificate(f->store, token, changes, err);
+	if (j.is_member && join_rules_adds_address(f->store, &j)) {
+		const int code = expand_address(f, token, &j, changes, err);
+		return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
+	}
 	memcpy(j.tenant, token->tenant, sizeof j.tenant);
 	TRY(check_fabric(f->store, &j, err));
 	const struct join *earlier = join_rules_find_earlier(f->store, &j);

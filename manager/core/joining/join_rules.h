@@ -29,6 +29,10 @@ const struct join *join_rules_find_earlier(const struct store *s, const struct j
 // Returns true if the cluster lists the program with identity `who` at this machine's addresses.
 bool join_rules_is_member(const struct store *s, const struct join_machine *m, const struct identity *who);
 
+// Returns true if the join only gives a machine its second address family: it brings no key, and names all nodes of the
+// machine, each of which has one or both of its addresses. Such a join keeps the nodes, and changes their addresses.
+bool join_rules_adds_address(const struct store *s, const struct join *j);
+
 // Returns those of the join's roles that the member still lacks or has brought a key for.
 uint32_t join_rules_missing_roles(const struct store *s, const struct join *j);
 

@@ -145,10 +145,15 @@ static int take_proofs(const struct store *store, struct application *a, const s
 	for (unsigned role = 0; role < JOIN_ROLES; role++)
 		if (requests[role] != nullptr && pki_fingerprint_request(requests[role], a->join.keys[role], err) != 0)
 			return error_prefix(err, "%s: ", join_role_name(role));
-	a->join.is_member =
-		join_rules_is_member(store, &a->join.machine, &shown->identity) &&
+	const struct identity *who = &shown->identity;
+	const bool is_valid =
 		certificate_is_valid(shown, server_clock_ms() / 1000) &&
-		standing_check(store_lookup_standing(store, &shown->identity), shown->from_s, shown->fingerprint, nullptr) == 0;
+		standing_check(store_lookup_standing(store, who), shown->from_s, shown->fingerprint, nullptr) == 0;
+	const bool is_node = join_roles_have(a->join.roles, who->role == IDENTITY_MUX ? JOIN_MUX : JOIN_AGENT) &&
+	                     (who->role == IDENTITY_MUX || who->role == IDENTITY_AGENT);
+	a->adds_address = is_valid && is_node && strcmp(who->name, a->join.machine.name) == 0 &&
+	                  !a->request.join_request.is_preview && join_rules_adds_address(store, &a->join);
+	a->join.is_member = a->adds_address || (is_valid && join_rules_is_member(store, &a->join.machine, who));
 	return 0;
 }
 
@@ -253,6 +258,8 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 		TRY(rehearse_join(s, a, err));
 		TRY(check_grantable(s, a->join.roles, err));
 	}
+	if (a->adds_address)
+		return application_list_managers(store, reply, err);
 	TRY(add_bgp_password(s, a, err));
 	reply->schema = store->schema;
 	if (a->request.join_request.is_preview)
@@ -292,6 +299,8 @@ int application_finish(struct server *s, struct application *a, struct error *er
 	const struct store *store = &s->machine.state.store;
 	const struct join *done = join_rules_find_earlier(store, &a->join);
 	struct join_reply *reply = &a->reply.join_reply;
+	if (a->adds_address)
+		return 0;
 	if (reply->roles == JOIN_AS_TENANT) {
 		note_issued(s, a, reply->tenant_chain);
 		return application_list_managers(store, reply, err);

@@ -7,6 +7,7 @@ struct application {
 	struct message request; // owned, as is the reply
 	struct message reply;
 	struct join join; // to be proposed
+	bool adds_address; // and gets no certificate (join_rules_adds_address)
 	char author[AUTHOR_BYTES]; // "token/ID"
 	char from[IP_ENDPOINT_TEXT_BYTES];
 };

@@ -27,7 +27,7 @@ json_t *configs_manager(uint64_t id, const struct manager_info *cluster, uint32_
 json_t *configs_gateway(const struct site *s, json_t *managers)
 {
 	char listen[IP_ENDPOINT_TEXT_BYTES];
-	ip_endpoint_format(&site_address(s, false)->addr, (uint16_t)s->gateway_port, listen);
+	ip_endpoint_format(&site_address(s, s->is_gateway_on_ip6)->addr, (uint16_t)s->gateway_port, listen);
 	return json_pack("{s:o, s:s, s:s, s:s}", "managers", managers, "tls", site_roles[JOIN_GATEWAY].tls_dir, "listen",
 	                 listen, "url", SITE_GATEWAY_URL_TEXT(s));
 }

@@ -29,7 +29,10 @@ static bool is_complete(const struct message *m, const struct join_request *requ
 	const struct join_reply *r = &m->join_reply;
 	if (m->type != MESSAGE_JOIN_REPLY || r->n_managers == 0)
 		return false;
-	if (request->is_preview)
+	bool asks_certificate = false;
+	for (unsigned role = 0; role < JOIN_ROLES; role++)
+		asks_certificate |= request->requests[role] != nullptr;
+	if (request->is_preview || !asks_certificate)
 		return true;
 	for (unsigned role = 0; role < JOIN_ROLES; role++)
 		if (join_roles_have(r->roles, role) && (r->chains[role] == nullptr || request->requests[role] == nullptr))

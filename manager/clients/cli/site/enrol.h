@@ -12,7 +12,7 @@ struct enrolment {
 	uint32_t roles; // 0: those of the token. A member's preview then yields those that it lacks, perhaps none
 	bool insists; // the user has named the roles, so it becomes a manager even if there are three
 	// From pki_make_request, for each role. A join with the same keys can be repeated, and costs no further use. A preview needs them only
-	// to recognize such a repetition.
+	// to recognize such a repetition. A member that only adds an address has none.
 	const char *requests[JOIN_ROLES];
 	const char *member_tls_dir; // a machine that adds roles shows the certificate of one that it has; otherwise NULL
 	uint32_t timeout_ms;

@@ -163,6 +163,15 @@ int membership_enrol(struct site *s, const struct site_facts *f, const struct in
 	return write_reply(&reply, s->pending & reply.roles, requests.pairs, f->has_operator, err);
 }
 
+int membership_add_address(const struct site *s, const struct site_facts *f, const struct invitation *i, unsigned roles,
+                           struct error *err)
+{
+	SCOPED(enrol_reply_fini) struct join_reply reply = {};
+	struct enrolment e = make_enrolment(s, f, i, (struct pki_pair[JOIN_ROLES]){});
+	e.roles = roles;
+	return enrol_join(&e, &reply, err);
+}
+
 // ---- leaving ----
 
 static int ask_as(enum join_role role, int (*request)(struct client *, struct error *), struct error *err)

@@ -7,6 +7,7 @@
 #include "manager/clients/cli/site/pci_uplink.h"
 #include "manager/clients/cli/site/plan_maintenance.h"
 #include "manager/clients/cli/site/precheck.h"
+#include "manager/clients/cli/site/second_family.h"
 
 enum { MANAGER = 1 << JOIN_MANAGER, NODES = 1 << JOIN_MUX | 1 << JOIN_AGENT, GATEWAY = 1 << JOIN_GATEWAY };
 enum { LEAST_MEMORY_MB = 400, LEAST_DISK_MB = 150 };
@@ -297,7 +298,7 @@ static void plan_bird(const struct site_facts *f, struct site_plan *p)
 static void plan_fabric(const struct site_facts *f, struct site_plan *p)
 {
 	const enum join_role role = fabric_role(p->site.roles);
-	const bool is_outdated = f->roles[role].has_config && f->fabric.changes_config;
+	const bool is_outdated = f->roles[role].has_config && f->fabric.changes_config && !second_family_is_added(f, &p->site);
 	if (is_outdated) {
 		site_plan_add(p, STEP_STOP, 1u << role, "stop %s.service", site_roles[role].program);
 		site_plan_add(p, STEP_CONFIG, 1u << role, "update %s", site_roles[role].config);
@@ -379,6 +380,7 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		site_plan_add(p, STEP_SETTINGS, 0, "%s",
 		              r->announces_by_bgp ? "turn all protections and locators on, and announce VIPs by BGP"
 		                                  : "turn all protections on, and announce VIPs by ARP and ND");
+	second_family_plan(f, p);
 	if (r->pool != nullptr && strcmp(r->pool, f->site.pool) != 0)
 		site_plan_add(p, STEP_POOL, 0, "set the pool \"default\" to %s", r->pool);
 	plan_fabric(f, p);
@@ -418,6 +420,8 @@ int site_plan_identify(const struct site_request *r, const struct site_facts *f,
 	const bool is_new = site_certified_roles(f) == 0;
 	if (is_new)
 		*s = (struct site){ .stage = SITE_BEGUN, .is_founder = r->verb == SITE_INIT, .gateway_port = s->gateway_port };
+	else
+		TRY(second_family_choose(r, f, s, err));
 	TRY(is_new ? choice_make(r, f, s, err) : choice_confirm(r, f, s, err));
 	TRY(choose_prefixes(&r->fabric, f, s, err));
 	return fabric_check(&r->fabric, s, err);

@@ -48,7 +48,8 @@ struct join_machine site_machine(const struct site *s)
 
 const char *site_gateway_url(const struct site *s, char *buf)
 {
-	const struct join_machine m = site_machine(s);
+	struct join_machine m = site_machine(s);
+	m.addr = site_address(s, s->is_gateway_on_ip6)->addr;
 	return join_gateway_url(&m, buf);
 }
 
@@ -85,6 +86,8 @@ json_t *site_json(const struct site *s)
 	if (join_roles_have(s->roles, JOIN_GATEWAY))
 		json_object_update_new(document, json_pack("{s:i, s:b}", "gateway_port", (int)s->gateway_port, "gateway_listed",
 		                                           s->is_gateway_listed));
+	if (s->is_gateway_on_ip6)
+		json_object_set_new(document, "gateway_on_ipv6", json_true());
 	if (s->bird_roles != 0)
 		json_object_set_new(document, "bird", roles_json(s->bird_roles));
 	return document;
@@ -150,6 +153,7 @@ int site_from_json(json_t *document, struct site *ret_site, struct error *err)
 	json_reader_string_or(&r, "pool", s.pool, sizeof s.pool);
 	json_reader_bool_or(&r, "founder", &s.is_founder);
 	json_reader_string_or(&r, "token_id", s.token, sizeof s.token);
+	json_reader_bool_or(&r, "gateway_on_ipv6", &s.is_gateway_on_ip6);
 	s.roles = read_roles(&r, "roles");
 	s.pending = read_roles(&r, "pending");
 	read_addresses(&r, &s);

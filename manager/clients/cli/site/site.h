@@ -71,6 +71,7 @@ struct site {
 	char pool[SITE_POOL_BYTES]; // the last --pool that took effect
 	uint32_t gateway_port; // means nothing without that role
 	bool is_gateway_listed; // `init` has reported its URL to the managers
+	bool is_gateway_on_ip6; // the machine got its IPv4 address after its gateway
 	char uplinks[SITE_UPLINKS_MAX][SITE_INTERFACE_BYTES]; // its dedicated NICs, of which `interface` is the first
 	unsigned bird_roles; // the one role for which Ananta runs BIRD, or none
 	uint32_t n_prefixes;

@@ -16,6 +16,7 @@
 #include "manager/clients/cli/site/filters.h"
 #include "manager/clients/cli/site/rejoin.h"
 #include "manager/clients/cli/site/request.h"
+#include "manager/clients/cli/site/second_family.h"
 #include "manager/clients/cli/site/steps.h"
 #include "manager/clients/cli/shell/shared_rows.h"
 #include "manager/clients/cli/site/system.h"
@@ -348,6 +349,8 @@ static enum status carry_out(const struct options *o, struct site_run *run, cons
 static int ask_managers(const struct site *site, const struct site_facts *facts, const struct invitation *i,
                         struct site_request *r, struct error *err)
 {
+	if (second_family_is_added(facts, site)) // it adds no role
+		return 0;
 	if (!site_is_dedicated(site) || site_certified_roles(facts) != 0)
 		return membership_preview(site, facts, i, r, err);
 	if (!ip_addr_is_unspecified(&facts->source) && !facts->roles[fabric_role(r->roles)].has_config) {

@@ -22,6 +22,7 @@
 #include "manager/clients/cli/site/resolver_setting.h"
 #include "manager/clients/cli/site/resolver_unit.h"
 #include "manager/clients/cli/site/restore.h"
+#include "manager/clients/cli/site/second_family.h"
 #include "manager/clients/cli/site/services.h"
 #include "manager/clients/cli/site/system.h"
 #include "manager/config/bgp_password.h"
@@ -142,8 +143,14 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 	if (role == JOIN_GATEWAY)
 		return context_write_json(SITE_DIR, file, configs_gateway(&run->site, context_managers_json(&c)), err);
 	struct fabric fabric = run->request->fabric;
+	const bool takes_options = fabric_is_given(&fabric) && role == fabric_role(run->site.roles);
+	if (second_family_is_added(run->facts, &run->site) && run->facts->roles[role].has_config) {
+		TRY(second_family_write(run->facts, &run->site, role, err));
+		if (!takes_options)
+			return 0;
+	}
 	json_t *config = configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
-	if (!fabric_is_given(&fabric) || role != fabric_role(run->site.roles))
+	if (!takes_options)
 		return context_write_json(SITE_DIR, file, config, err);
 	if (join_roles_have(run->site.pending, role))
 		fabric.n_prefixes = 0; // they may yet turn out to be another host's
@@ -469,6 +476,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_RENEW_AUTHORITY: return keys_renew_authority(run->request->authority, &run->warning, err);
 	case STEP_CERTIFICATE: return issue_certificate(run, role, err);
 	case STEP_ENROL: return enrol_roles(run, step->roles, err);
+	case STEP_ADDRESSES: return second_family_register(&run->site, run->facts, run->invitation, err);
 	case STEP_CONFIG: return write_config(run, role, err);
 	case STEP_TAKE_NICS: return pci_uplink_take(&run->site, role, err);
 	case STEP_BORROW_BIRD: return bird_unit_borrow(role, err);

@@ -445,6 +445,28 @@ START_TEST(two_hosts_join_exactly_if_their_prefixes_are_disjoint)
 }
 END_TEST
 
+START_TEST(a_token_lets_a_member_add_its_second_family_and_change_no_address)
+{
+	begin(MUX | AGENT, 3);
+	ALLOWED(join(machine(2, 2, 2, 0)));
+	struct join j = machine(2, 2, 2, MUX | AGENT);
+	memset(j.keys, 0, sizeof j.keys);
+	j.machine.addr6 = addr_of("2001:db8::2");
+	j.is_member = true;
+	REFUSED(join(j), ERR_CONFLICT, "already"); // an older manager would refuse it
+	state.store.schema = SCHEMA_EXPLICIT;
+	j.is_member = false;
+	REFUSED(join(j), ERR_CONFLICT, "already");
+	j.is_member = true;
+	ALLOWED(join(j));
+	ALLOWED(join(j));
+	ck_assert(n_uses() == 2 && ip_addr_equal(&store_lookup_mux(&state.store, "s2")->addr6, &j.machine.addr6));
+	ck_assert_str_eq(store_lookup_machine(&state.store, &j.machine.addr6)->name, "s2");
+	j.machine.addr6 = addr_of("2001:db8::3");
+	REFUSED(join(j), ERR_CONFLICT, "already");
+}
+END_TEST
+
 SUITE_MAIN("join_rules", a_host_gets_the_prefixes_that_its_token_or_its_former_grant_covers,
            only_an_operator_adds_a_prefix_and_only_one_that_is_free,
            a_successor_of_any_name_gets_the_prefixes_that_are_still_free,
@@ -453,4 +475,4 @@ SUITE_MAIN("join_rules", a_host_gets_the_prefixes_that_its_token_or_its_former_g
            a_token_falls_with_its_creator_and_is_not_restored, a_token_yields_nothing_that_another_machine_has,
            a_removed_name_returns_without_its_old_certificates_and_a_revoked_one_does_not,
            tokens_are_bounded_and_cleaned_away, uses_are_exact_in_every_order_of_joins_and_removals,
-           a_token_is_found_in_the_output_of_token_create, each_cut_and_each_typing_error_is_named)
+           a_token_is_found_in_the_output_of_token_create, each_cut_and_each_typing_error_is_named, a_token_lets_a_member_add_its_second_family_and_change_no_address)

@@ -623,6 +623,24 @@ START_TEST(a_pod_needs_no_systemd_and_its_reset_only_stops_and_deletes)
 }
 END_TEST
 
+START_TEST(a_member_adds_its_second_family_and_records_it_last)
+{
+	REFUSES((run(SITE_STEPS_MAX), request.addresses[1] = addr("2001:db8::11")), "does not have 2001:db8::11");
+	give("eth0", "2001:db8::11/64");
+	must_choose("eth0 192.0.2.11 2001:db8::11");
+	for (enum join_role role = JOIN_MUX; role <= JOIN_AGENT; role++) {
+		ck_assert(position(STEP_ADDRESSES, 0) != 0 && position(STEP_ADDRESSES, 0) < position(STEP_CONFIG, 1u << role));
+		ck_assert_uint_lt(position(STEP_CONFIG, 1u << role), position(STEP_RESTART, 1u << role));
+		ck_assert_uint_lt(position(STEP_RESTART, 1u << role), position(STEP_CLAIM, 0));
+	}
+	run(SITE_STEPS_MAX);
+	must_plan();
+	ck_assert(!site_plan_has_changes(&plan));
+	request.addresses[1] = give("eth0", "2001:db8::12/64")->prefix.addr;
+	must_refuse("is already one");
+}
+END_TEST
+
 SUITE_MAIN(
 	"site-plan", reset_acts_for_a_server_only_on_that_server, every_other_command_sends_a_clone_to_reset,
 	a_full_server_makes_its_own_gateway_wherever_its_join_is_killed, only_the_second_server_is_told_what_two_cannot_do,
@@ -639,4 +657,4 @@ SUITE_MAIN(
 	a_new_site_does_without_an_unfit_gateway_unless_it_is_asked_for, only_an_operator_takes_a_gateway_off_the_list,
 	a_member_keeps_its_cluster_name_and_address, wherever_a_run_is_killed_the_next_does_exactly_the_rest,
 	a_role_is_added_alone_and_never_over_one_made_by_hand, reset_never_costs_the_majority_or_the_only_copy_of_the_data,
-	a_pod_needs_no_systemd_and_its_reset_only_stops_and_deletes)
+	a_pod_needs_no_systemd_and_its_reset_only_stops_and_deletes, a_member_adds_its_second_family_and_records_it_last)
