@@ -10,6 +10,7 @@
 #include "common/model/value_text.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/cli/site/configs.h"
+#include "manager/clients/cli/site/second_family.h"
 #include "manager/clients/cli/site/system.h"
 #include "manager/config/bgp_password.h"
 
@@ -90,6 +91,7 @@ void node_file_inspect(const struct site *s, enum join_role role, const struct f
 		configs_node(s, role, json_pack("[s]", "192.0.2.1:7400"), f->memory_mb); // any manager will do
 	if (site_keeps_edits(f, role) && read_present(role, &config, &found->refusal) != 0)
 		return;
+	second_family_configure(f, s, config);
 	const json_t *bgp = json_given(config, "bgp");
 	found->changes_daemon = bgp != nullptr && (json_given(bgp, "as") != nullptr) != (wanted->as != 0);
 	found->changes_config = add_options(config, role, wanted, f->bgp_password);
