@@ -94,11 +94,15 @@ class SecondFamily(unittest.TestCase):
         first.anantactl("init", "--pool", POOL, "--address", first.address)
         join("--address", second.address)
         first.anantactl("settings", "set", "networks.prefixes=198.18.0.0/15,fd00:a::/40")
-        first.anantactl("network", "create", "prod", "--tenant", "shop", "--subnet", "10.0.0.0/24,fd12::/64")
-        app, db = self.start_member(segment, first, "app"), self.start_member(segment, second, "db")
-        print("PING", app.run("ping", "-c3", "-W2", db.address6, check=False).stdout, findings())
+        create = "network", "create", "prod", "--tenant", "shop", "--subnet", "10.0.0.0/24,fd12::/64"
+        self.assertIn("no host has an IPv6 address", first.anantactl(*create, check=False).stderr)
 
         first.anantactl("init", "--address", f"{first.address},{first.address6}")
+        first.anantactl(*create)
+        app, db = self.start_member(segment, first, "app"), self.start_member(segment, second, "db")
+        eventually(lambda: "family-missing" in findings(), "status names the server without IPv6")
+        self.assertNotEqual(app.run("ping", "-c3", "-W1", db.address6, check=False).returncode, 0)
+
         join("--address", f"{second.address},{second.address6}")
         self.assertIn("Nothing needs to change", join("--address", f"{second.address},{second.address6}").stdout)
         for server in first, second:

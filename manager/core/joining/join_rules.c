@@ -6,6 +6,7 @@
 #include "common/base/scope.h"
 #include "common/model/objects/machine.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/schema.h"
 #include "common/model/value_text.h"
 #include "manager/core/joining/join_prefixes.h"
 #include "manager/core/joining/tenant_rules.h"

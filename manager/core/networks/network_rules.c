@@ -265,13 +265,13 @@ int network_rules_allocate(const struct network_facts *f, struct network *networ
 	return 0;
 }
 
-// Returns true if members of this family could not reach each other, because every host has a dedicated uplink without
-// such an address. The members of a single host need none.
+// Returns true if members of this family could not reach each other, because no host has such an address. The
+// members of a single host need none.
 static bool do_hosts_lack_family(const struct store *store, const struct ip_addr *family)
 {
 	for (uint32_t i = 0; i < store->hosts.n; i++) {
 		const struct node_info *host = store_host(store, i);
-		if (host->is_shared || ip_addr_is_same_family(&host->addr, family))
+		if (ip_addr_is_same_family(&host->addr, family))
 			return false;
 		if (!ip_addr_is_v4(family) && !ip_addr_is_unspecified(&host->addr6))
 			return false;

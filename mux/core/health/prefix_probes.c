@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/model/objects/covered.h"
 #include "common/model/objects/machine.h"
 
 // The positions of the two queries to the host among the probes of a test, counted from 1.
@@ -136,17 +137,18 @@ static void end_test(struct prefix_probes *p, struct prefix_test *t, enum prefix
 	*t = (struct prefix_test){};
 }
 
-// Returns what follows from the addresses of the host and the muxes alone. On a shared uplink, the kernel's link-local
-// address may be all that the members need.
+// Returns what follows from the addresses of the host and the muxes alone. On a shared uplink, the kernel may route
+// for a plain VM without an address of its family, and a segment's members need no mux.
 static enum prefix_verdict check_families(const struct prefix_probes *p, const struct store *store,
-                                          const struct node_info *host, uint32_t family)
+                                          const struct node_info *host, const struct ip_addr *dst)
 {
+	const uint32_t family = family_of(dst);
 	const struct ip_addr own = address_in(host, family);
-	if (host->is_shared || store->hosts.n == 1)
+	if (store->hosts.n == 1 || (host->is_shared && !network_prefixes_contain(&store->settings, dst)))
 		return PREFIX_WELL;
 	if (ip_addr_is_unspecified(&own))
 		return PREFIX_HOST_LACKS_FAMILY;
-	return p->has_muxes_in[family] ? PREFIX_WELL : PREFIX_MUXES_LACK_FAMILY;
+	return p->has_muxes_in[family] || host->is_shared ? PREFIX_WELL : PREFIX_MUXES_LACK_FAMILY;
 }
 
 // Prepares a test of the prefix. Returns false if there is nothing to send, and then sets the verdict.
@@ -165,7 +167,7 @@ static bool prepare_test(struct prefix_probes *p, const struct store *store, str
 		t->probed = dip_info_has_via(dip) ? dip->via : dip->dip; // the worker finds a member's locator itself
 		t->host = address_in(host, family);
 		can_send = !ip_addr_is_unspecified(&t->host);
-		verdict = check_families(p, store, host, family);
+		verdict = check_families(p, store, host, &x->tunnel_dst);
 	}
 	if (can_send && p->paths->has_family[family])
 		return true;

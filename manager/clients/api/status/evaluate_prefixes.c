@@ -1,5 +1,7 @@
 // Sums up what the muxes report about the prefixes and families of VMs. Several muxes test each host, and a fault is one
 // finding, about the host or the prefix.
+#include <string.h>
+
 #include "common/base/scope.h"
 #include "manager/clients/api/status/evaluate.h"
 
@@ -13,7 +15,16 @@ bool evaluate_is_about_prefix(const struct trouble *t)
 	return is_about_host(t) || trouble_is(t, TROUBLE_NETWORKS_UNROUTED) || trouble_is(t, TROUBLE_FAMILY_UNTESTED);
 }
 
-// A broken path to the whole host has its own finding, which then explains an unreached prefix.
+// Returns true if a finding says that the whole path to this host is broken.
+static bool has_broken_path(const struct findings *f, const char *object)
+{
+	for (const struct finding *item = f->items; item < f->items + f->n; item++)
+		if (item->is_of_culprit && strcmp(item->culprit, object) == 0)
+			return true;
+	return false;
+}
+
+// An unreached prefix explains the unreached DIPs of its host's VIPs, and a broken path explains both.
 static int add_trouble(const struct node_status *mux, const struct trouble *t, struct findings *f)
 {
 	char object[FINDING_OBJECT_BYTES];
@@ -27,7 +38,9 @@ static int add_trouble(const struct node_status *mux, const struct trouble *t, s
 	text_format(object, sizeof object, "host %s", t->object);
 	text_format(command, sizeof command, "host show %s", t->object);
 	TRY(findings_add(f, type, t->since_ms, object, command, "%s", t->cause));
-	return findings_blame(f, type == FAULT_PREFIX_UNREACHED ? object : nullptr, 0);
+	if (type != FAULT_PREFIX_UNREACHED)
+		return 0;
+	return has_broken_path(f, object) ? findings_blame(f, object, 0) : findings_explain(f, object, 0);
 }
 
 int evaluate_prefixes(const struct status_facts *facts, struct findings *f)

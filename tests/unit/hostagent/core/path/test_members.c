@@ -785,9 +785,9 @@ START_TEST(a_resolver_that_the_subnet_hides_is_reached_at_an_alias)
 		ck_assert(last.verdict == AGENT_TO_VM && test_checksums_ok(last.frame, last.len, nullptr));
 		ck_assert_mem_eq(l4_of(last) + 8 + src_off + n_bytes, alias_bytes, n_bytes);
 		EXPECT_STOPPED(UPLINK, udp(UPLINK, "10.0.0.6", 22, WEB_DIP, 4000));
-		const struct test_tuple to_ssh = members_tuple(WEB, addr("10.0.0.5"), 4000, alias, 22);
-		last = pass(WEB, test_udp(&to_ssh, nullptr, 32));
-		ck_assert_int_ne(last.verdict, AGENT_TO_UPLINK);
+		const struct test_tuple to_ssh = members_tuple(TELLER, addr("10.0.0.5"), 4000, alias, 22);
+		last = pass(TELLER, test_udp(&to_ssh, nullptr, 32));
+		ck_assert_int_eq(last.reason, DROP_OUTSIDE_NETWORK);
 		EXPECT(WEB, udp(WEB, "10.0.0.5", 4000, "10.0.0.6", 53), DB, "10.0.0.5", "10.0.0.6");
 		EXPECT(DB, udp(DB, "10.0.0.6", 53, "10.0.0.5", 4000), WEB, "10.0.0.6", "10.0.0.5");
 		if (is_ip6)
