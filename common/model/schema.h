@@ -27,6 +27,7 @@
 #define SCHEMA_OWNER_REPORTS 17 // an earlier owner stays until its agent reports (objects/owner_report.h)
 #define SCHEMA_CLOSED_VMS 17 // a tenant's VM begins closed, and a NIC has one policy (manager/core/state/nic_rules.h)
 #define SCHEMA_GUARANTEES 17 // each tenant has a share of what the managers hand out (manager/core/state/guarantee.h)
+#define SCHEMA_VM_LISTS 17 // a VM has an origin, and a plain one may leave its address open (objects/vm_origin.h)
 
 #ifndef SCHEMA_KNOWN // tests build managers that know less or more
 #define SCHEMA_KNOWN 17

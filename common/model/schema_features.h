@@ -30,6 +30,9 @@ enum feature_gate {
 	X(CONNECTION_RULES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
 	  "`affinity_timeout_s`, `max_connections`, `max_client_connections` and `after_drain`", \
 	  "endpoints: all programs must support affinity timeouts, connection limits and `after_drain`") \
+	X(VM_LISTS, SCHEMA_VM_LISTS, 0, RAISES, "`vm sync` without `adopt`, and plain VMs that name no address", \
+	  "vm: all managers must support the ids of VMs, and plain VMs that name no address") \
+	X(HOST_TENANTS, SCHEMA_VM_LISTS, 0, RAISES, "`hosts.tenants`", "hosts.tenants: all managers must support it") \
 	X(PRIORITIES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
 	  "a third `priority`, `failback`, a backend's own `probe`, and an address at several ports", \
 	  "endpoints: all programs must support priorities, the probes of single backends, and an address at several ports")

@@ -25,6 +25,7 @@ enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }
 enum hash6_setting { HASH6_DEFAULT, HASH6_KEYED, HASH6_PLAIN }; // store_has_keyed_hash6 likewise
 enum spread_setting { SPREAD_DEFAULT, SPREAD_ON, SPREAD_OFF }; // common/model/objects/spreading.h
 enum restart_setting { RESTART_DEFAULT, RESTART_ON, RESTART_OFF }; // common/model/objects/inherited.h
+enum host_tenants_setting : uint8_t { HOST_TENANTS_GRANTED, HOST_TENANTS_ALL }; // manager/core/trust/rights.c
 enum summaries_setting { SUMMARIES_DEFAULT, SUMMARIES_ON, SUMMARIES_OFF }; // manager/core/state/event_storm.h
 
 struct open_service {
@@ -76,6 +77,7 @@ struct cluster_settings {
 	uint8_t event_summaries; // enum summaries_setting
 	uint8_t spread; // enum spread_setting
 	uint8_t graceful_restart; // enum restart_setting
+	enum host_tenants_setting host_tenants;
 	uint8_t compatibility; // the release that the site has chosen to behave as; only the replay reads it
 	uint32_t n_host_prefixes;
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted

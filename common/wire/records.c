@@ -918,6 +918,14 @@ ROWS(query_totals) = {
 };
 RECORD_OF(query_totals, "the totals");
 
+ROWS(prefix_usage) = {
+	{ TEXT(prefix_usage, host) },
+	{ BLOCK(prefix, prefix_usage, prefix), .is_required = true },
+	{ NUMBER(prefix_usage, n_addrs) },
+	{ NUMBER(prefix_usage, n_used) },
+};
+RECORD_OF(prefix_usage, "the usage of a prefix");
+
 ROWS(query_page) = {
 	{ FLAG(query_page, is_selected) },
 	{ FLAG(query_page, has_next) },
@@ -927,6 +935,7 @@ ROWS(query_page) = {
 	{ NUMBER(query_page, found_version) },
 	{ NUMBER(query_page, silent_resolvers) },
 	{ ADDR_OR_NONE(query_page, former_vip) },
+	{ LIST(FIELD_ARRAY, query_page, prefixes), .most = QUERY_PREFIXES_MAX, .record = &prefix_usage_record },
 };
 RECORD_OF(query_page, "a page");
 
@@ -942,6 +951,36 @@ ROWS(update) = {
 	{ BLOCK(log_position, update, position) },
 };
 RECORD_OF(update, "a update");
+
+ROWS(listed_nic) = {
+	{ BLOCK(dip, listed_nic, start), .is_required = true },
+	{ BLOCK(dip_policy, listed_nic, policy) },
+};
+RECORD_OF(listed_nic, "a listed NIC");
+
+ROWS(listed_vm) = {
+	{ TEXT(listed_vm, id) },
+	{ TEXT(listed_vm, name) },
+	{ NUMBER(listed_vm, state), 0, LISTED_DELETED, LISTED_UNKNOWN },
+	{ FLAG(listed_vm, is_transient) },
+	{ FLAG(listed_vm, has_all_nics) },
+	{ LIST(FIELD_LIST, listed_vm, nics), .most = VM_LIST_NICS_MAX, .is_closed = true, .record = &listed_nic_record },
+	{ TEXT(listed_vm, text) },
+	{ NUMBER(listed_vm, result), 0, LISTED_REFUSED, LISTED_REFUSED },
+	{ LIST(FIELD_ADDRS, listed_vm, addresses), .most = 2 * VM_LIST_NICS_MAX },
+};
+RECORD_OF(listed_vm, "a listed VM");
+
+ROWS(vm_list) = {
+	{ TEXT(vm_list, orchestrator) },
+	{ FLAG(vm_list, is_complete) },
+	{ FLAG(vm_list, adopts) },
+	{ LIST(FIELD_LIST, vm_list, vms), .most = VM_LIST_MAX, .is_closed = true, .record = &listed_vm_record },
+	{ NUMBER(vm_list, version) },
+	{ NUMBER(vm_list, schema) },
+	{ LIST(FIELD_LIST, vm_list, absent), .most = VM_LIST_MAX, .record = &listed_vm_record },
+};
+RECORD_OF(vm_list, "a list of VMs");
 
 ROWS(command_request) = {
 	{ OWN(changes, "changes", message, changes) },
@@ -1512,6 +1551,8 @@ const struct message_body message_bodies[] = {
 	WHOLE(COMMAND_REQUEST, COMMAND_REQUEST, command_request),
 	PART(VIP_EDIT_REQUEST, VIP_EDIT_REQUEST, vip_edit, vip_edit),
 	WHOLE(COMMAND_REPLY, COMMAND_REPLY, command_reply),
+	PART(VM_LIST_REQUEST, VM_LIST_REQUEST, vm_list, vm_list),
+	PART(VM_LIST_REPLY, VM_LIST_REPLY, vm_list, vm_list),
 	WHOLE(STATE_REQUEST, STATE_REQUEST, state_request),
 	WHOLE(NODES_REQUEST, NODES_REQUEST, nodes_request),
 	WHOLE(NODES_REPLY, NODES_REPLY, nodes_reply),

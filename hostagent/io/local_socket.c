@@ -8,6 +8,7 @@
 #include "common/base/reason.h"
 #include "common/io/os/log.h"
 #include "hostagent/core/config/config.h"
+#include "hostagent/io/vm_sync.h"
 
 #define TICK_MS 50
 
@@ -28,6 +29,7 @@ struct local_socket {
 	uv_loop_t *loop;
 	struct local_socket_config config;
 	struct conn_listener *listener;
+	struct vm_sync *sync;
 	uv_timer_t tick; // runs while a decided request waits
 	struct conn *conns[LOCAL_CONNS_MAX];
 	struct request requests[LOCAL_REQUESTS_MAX];
@@ -74,14 +76,15 @@ int local_command_check(struct change_list *changes, const char *host, const str
 	return 0;
 }
 
-static int check_interfaces(const struct local_socket *s, const struct change_list *changes, struct error *err)
+int local_command_check_interfaces(const struct local_socket_config *config, const struct change_list *changes,
+                                   struct error *err)
 {
 	char buf[CAUSE_BYTES];
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		const char *refusal = c->is_delete || c->key.kind != OBJECT_DIP || c->dip.move.step == MOVE_STOP
 		                          ? NULL
-		                          : s->config.judge_interface(c->dip.interface, buf, s->config.user);
+		                          : config->judge_interface(c->dip.interface, buf, config->user);
 		if (refusal != NULL)
 			return error_set(err, ERR_INVALID, "interface: %s", refusal);
 	}
@@ -134,6 +137,7 @@ static bool is_attached_so(const struct dip_info *info, struct dip_info wanted)
 	wanted.declared = info->declared;
 	wanted.declared_options = info->declared_options;
 	wanted.move = info->move;
+	wanted.origin = info->origin;
 	dip_info_copy_locators(&wanted, info);
 	return dip_info_equal(info, &wanted);
 }
@@ -229,7 +233,7 @@ static void on_command(struct local_socket *s, struct conn *c, struct message *m
 	// Only the managers know the addresses of stopped VMs.
 	const bool may_be_stopped =
 		refusal == ERR_NOT_FOUND && m->changes.n == 1 && manager_link_is_up(s->config.runs->link);
-	if ((refusal != 0 && !may_be_stopped) || check_interfaces(s, &m->changes, &err) != 0) {
+	if ((refusal != 0 && !may_be_stopped) || local_command_check_interfaces(&s->config, &m->changes, &err) != 0) {
 		(void)conn_send_error(c, m->request_id, &err);
 		return;
 	}
@@ -259,6 +263,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		return;
 	if (m->type == MESSAGE_COMMAND_REQUEST && !m->terms.is_dry_run) {
 		on_command(s, c, m);
+	} else if (m->type == MESSAGE_VM_LIST_REQUEST) {
+		vm_sync_submit(s->sync, c, m);
 	} else if (m->type == MESSAGE_STATUS_REQUEST) {
 		struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = m->request_id };
 		memcpy(reply.status.interface, m->interface, sizeof reply.status.interface);
@@ -267,7 +273,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		message_fini(&reply);
 	} else {
 		struct error err = { 0 };
-		error_set(&err, ERR_INVALID, "an agent's socket answers status and DIP commands only");
+		error_set(&err, ERR_INVALID, "an agent's socket answers status, DIP commands and lists of VMs only");
 		(void)conn_send_error(c, m->request_id, &err);
 	}
 }
@@ -283,6 +289,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	for (uint32_t i = 0; i < LOCAL_REQUESTS_MAX; i++)
 		if (s->requests[i].conn == c)
 			s->requests[i].conn = NULL;
+	vm_sync_on_close(s->sync, c);
 }
 
 static const struct conn_handler handler = { .on_message = on_message, .on_close = on_close };
@@ -319,8 +326,11 @@ int local_socket_create(uv_loop_t *loop, const struct local_socket_config *confi
 	struct conn_listener_config listener = {
 		.address = config->path, .max_conns = LOCAL_CONNS_MAX, .handler = &handler, .on_accept = on_accept, .user = s
 	};
-	int code = conn_listener_create(loop, &listener, &s->listener, err);
+	s->sync = vm_sync_create(loop, &s->config);
+	const int code = s->sync != nullptr ? conn_listener_create(loop, &listener, &s->listener, err)
+	                                    : error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code != 0) {
+		vm_sync_destroy(s->sync);
 		memory_free(s);
 		return error_prefix(err, "local_socket: ");
 	}
@@ -345,5 +355,6 @@ void local_socket_destroy(struct local_socket *s)
 		conn_set_user(s->conns[i], NULL);
 		conn_close(s->conns[i]);
 	}
+	vm_sync_destroy(s->sync);
 	uv_close((uv_handle_t *)&s->tick, on_timer_closed);
 }

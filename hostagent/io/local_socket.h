@@ -1,6 +1,7 @@
 // The agent's Unix socket: VMs are attached and detached by those who start them, on the host itself.
 //
-// Answered: STATUS_REQUEST; COMMAND_REQUEST with puts and deletes of DIPs of this host (an empty host name becomes this
+// Answered: STATUS_REQUEST; VM_LIST_REQUEST (vm_sync.h);
+// COMMAND_REQUEST with puts and deletes of DIPs of this host (an empty host name becomes this
 // host's), which goes to the leader. The reply to a command is given when this agent has the new configuration, too (or
 // LOCAL_APPLY_MS later), so that who attached a VM may start it. All else is an error. The socket is root's (0600).
 // A start or stop that waits for a leader (vm_runs.h) is answered at once, with version 0.
@@ -43,3 +44,7 @@ void local_socket_on_version(struct local_socket *s);
 // (a delete of a DIP that is not here) with the sentence for the asker.
 NODISCARD int local_command_check(struct change_list *changes, const char *host, const struct store *store,
                                   struct error *err);
+
+// Returns ERR_INVALID if a change would attach a VM to an interface that the host needs itself.
+NODISCARD int local_command_check_interfaces(const struct local_socket_config *config,
+                                             const struct change_list *changes, struct error *err);

@@ -49,6 +49,8 @@ struct dip_move {
 	bool may_defer; // of MOVE_START at an agent's socket: the VM ran here before, and may start without a leader
 	bool clears_omitted; // of MOVE_START: options end that the last such start named, and this one omits
 	bool frees_address; // of MOVE_STOP: the VM is gone for good, so the managers delete its address
+	bool may_return; // of MOVE_STOP: the VM has left this host, and may have resumed on the one that it came from
+	bool adopts; // of a step with an origin: see vm_origin_may_use
 	struct ip_addr network; // only in a command, with any step: see change_names_network
 };
 

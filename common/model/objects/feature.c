@@ -26,6 +26,13 @@ static bool uses_priorities(const struct vip_config *vip)
 	return vip->has_manual_failback;
 }
 
+// A step that adopts relies on the VM's name alone, as the previous release does.
+static bool uses_vm_lists(const struct dip_info *dip)
+{
+	const bool attaches = dip->move.step == MOVE_START || dip->move.step == MOVE_PREPARE;
+	return dip_info_asks_for_plain(dip) || (attaches && vm_origin_is_set(&dip->origin) && !dip->move.adopts);
+}
+
 bool feature_is_used(enum feature f, const struct change *c)
 {
 	// The previous release cannot even read the deletion of an object of a new kind.
@@ -41,6 +48,8 @@ bool feature_is_used(enum feature f, const struct change *c)
 		return c->key.kind == OBJECT_VIP && has_connection_rules(c->vip);
 	if (f == FEATURE_PRIORITIES)
 		return c->key.kind == OBJECT_VIP && uses_priorities(c->vip);
+	if (f == FEATURE_VM_LISTS)
+		return c->key.kind == OBJECT_DIP && uses_vm_lists(&c->dip);
 	if (c->key.kind == OBJECT_QUOTA)
 		return f == FEATURE_OPERATOR_RULES && c->quota.n_exempt > 0;
 	if (c->key.kind != OBJECT_SETTINGS)
@@ -48,6 +57,8 @@ bool feature_is_used(enum feature f, const struct change *c)
 	const struct cluster_settings *s = &c->settings;
 	if (f == FEATURE_OPERATOR_RULES)
 		return s->n_blocked > 0 || s->n_exempt > 0 || s->other_addresses == WALL_CLOSED;
+	if (f == FEATURE_HOST_TENANTS)
+		return s->host_tenants != HOST_TENANTS_GRANTED;
 	if (f == FEATURE_OTHER_ADDRESSES)
 		return s->other_addresses != WALL_DEFAULT;
 	return f == FEATURE_GRACEFUL_RESTART && s->graceful_restart != RESTART_DEFAULT;

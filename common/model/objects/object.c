@@ -114,6 +114,8 @@ static const struct field move_fields[] = {
 	{ NUMBER(dip_move, first_slot), .most = OUTSIDE_SLOTS_MAX },
 	{ .type = FIELD_FLAG, AT(dip_move, clears_omitted) },
 	{ .type = FIELD_FLAG, AT(dip_move, frees_address) },
+	{ .type = FIELD_FLAG, AT(dip_move, may_return), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(dip_move, adopts), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_ADDR, AT(dip_move, network) },
 	{ .type = FIELD_ADDR, AT(dip_move, other_locator) },
 	{ .type = FIELD_ADDR, AT(dip_move, first_locator) },
@@ -133,6 +135,14 @@ static const struct field sharing_fields[] = {
 	{ NUMBER(dip_sharing, step), .most = SHARING_ABSENT, .is_closed = true },
 };
 static const struct record sharing_record = { "a shared address", RECORD(sharing_fields) };
+
+static const struct field origin_fields[] = {
+	{ .type = FIELD_TEXT, AT(vm_origin, orchestrator) },
+	{ .type = FIELD_TEXT, AT(vm_origin, id) },
+	{ NUMBER(vm_origin, options_hash) },
+	{ NUMBER(vm_origin, defined_on) },
+};
+static const struct record origin_record = { "a VM's origin", RECORD(origin_fields) };
 
 static const struct field dip_fields[] = {
 	{ .type = FIELD_ADDR, AT(dip_info, dip), .is_required = true },
@@ -157,6 +167,7 @@ static const struct field dip_fields[] = {
 	{ NUMBER(dip_info, locator_stage), .most = LOCATOR_ALONE },
 	{ NUMBER(dip_info, located_version) },
 	{ NUMBER(dip_info, stage_version) },
+	{ .type = FIELD_BLOCK, AT(dip_info, origin), .record = &origin_record, .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };
@@ -252,6 +263,21 @@ bool dip_info_has_mac(const struct dip_info *dip)
 {
 	static const uint8_t none[6];
 	return memcmp(dip->mac, none, sizeof none) != 0;
+}
+
+void dip_info_keep_options_of_family(struct dip_info *request, const struct ip_addr *addr)
+{
+	const struct ip_addr dns[2] = { request->dns[0], request->dns[1] };
+	memset(request->dns, 0, sizeof request->dns);
+	for (uint32_t i = 0, n = 0; i < 2; i++)
+		if (!ip_addr_is_unspecified(&dns[i]) && ip_addr_is_same_family(&dns[i], addr))
+			request->dns[n++] = dns[i];
+	if (ip_addr_is_same_family(&request->via, addr))
+		request->via = (struct ip_addr){};
+	if (!ip_addr_is_v4(addr)) {
+		request->gateway = (struct ip_addr){};
+		request->subnet_bits = 0;
+	}
 }
 
 bool dip_info_equal(const struct dip_info *a, const struct dip_info *b)

@@ -20,6 +20,7 @@
 #include "common/model/objects/former_dip.h"
 #include "common/model/log_position.h"
 #include "common/model/objects/outside.h"
+#include "common/model/objects/vm_origin.h"
 #include "common/model/pools/pool.h"
 #include "common/model/settings.h"
 #include "common/model/trust/access.h"
@@ -151,6 +152,7 @@ struct dip_info {
 	struct dip_sharing sharing;
 	uint64_t located_version; // since which it has had any locator; 0: it has none
 	uint64_t stage_version; // in which `locator` or its stage changed last
+	struct vm_origin origin;
 	struct unknown_fields unknown;
 };
 
@@ -172,6 +174,9 @@ static inline bool dip_info_is_reached_elsewhere(const struct dip_info *dip)
 struct ip_addr dip_info_tunnel_dst(const struct dip_info *dip);
 
 bool dip_info_has_mac(const struct dip_info *dip);
+
+// Removes from a request for all addresses of a NIC those options that do not fit the family of this address.
+void dip_info_keep_options_of_family(struct dip_info *request, const struct ip_addr *addr);
 
 static inline bool dip_info_is_vhost_user(const struct dip_info *dip)
 {
@@ -304,6 +309,15 @@ static inline bool change_is_unplaced(const struct change *c)
 static inline bool change_names_network(const struct change *c)
 {
 	return c->key.kind == OBJECT_DIP && !c->is_delete && !ip_addr_is_unspecified(&c->dip.move.network);
+}
+
+// In `move.network`, this id stands for the hosts' own prefixes. The request then has no address, and means the plain
+// addresses of its VM (manager/core/state/plain_rules.h).
+#define NETWORK_PLAIN ((struct ip_addr){ { 0xfe, 0x80, [15] = 1 } })
+
+static inline bool dip_info_asks_for_plain(const struct dip_info *request)
+{
+	return ip_addr_equal(&request->move.network, &NETWORK_PLAIN);
 }
 
 // Returns true for the changes that only the leader proposes: the next stage of a locator, and the end of its rest.

@@ -42,6 +42,8 @@ enum {
 	WITH_HOST = 16,
 	WITH_NETWORK = 32, // of a DIP or VIP; leaders that know no networks ignore it
 	WITH_STOPPED = 64, // QUERY_VM also finds stopped VMs
+	// The page says how full prefixes are: those of the host `name`, or else some of the site's that are nearly full.
+	WITH_PREFIXES = 128,
 };
 
 // The key at which a page begins. All 0: at the first one.
@@ -89,6 +91,16 @@ struct query_totals {
 	bool judges_traffic; // always set, since the clients of 0.7.0 read it
 };
 
+#define QUERY_PREFIXES_MAX 8
+
+// How full a prefix is from which a host's plain VMs get their addresses.
+struct prefix_usage {
+	char host[NAME_BYTES];
+	struct ip_prefix prefix;
+	uint64_t n_addrs; // that can be given out
+	uint64_t n_used;
+};
+
 struct query_page {
 	bool is_selected; // always set, since the clients of 0.7.0 read it
 	bool has_next;
@@ -99,6 +111,8 @@ struct query_page {
 	uint32_t silent_resolvers; // a bit for each of networks.resolvers that has stopped asking; only for networks
 	// For the rests of one name in any tenant: a VIP that had this name recently (former_vip_find).
 	struct ip_addr former_vip;
+	uint32_t n_prefixes;
+	struct prefix_usage prefixes[QUERY_PREFIXES_MAX];
 };
 
 static inline struct query query_all(enum object_kind kind, uint32_t with)

@@ -4,18 +4,25 @@
 
 #include "common/base/scope.h"
 #include "common/model/networks/vm_identity.h"
+#include "common/model/objects/covered.h"
 #include "common/model/objects/machine.h"
 #include "common/model/walls/declared_policy.h"
 
 static bool is_own(const struct dip_info *dip, const struct dip_info *step)
 {
-	return dip != nullptr && strcmp(dip->host, step->host) == 0 && strcmp(dip->vm, step->vm) == 0;
+	return dip != nullptr && strcmp(dip->host, step->host) == 0 && strcmp(dip->vm, step->vm) == 0 &&
+	       vm_origin_may_use(&step->origin, &dip->origin, step->move.adopts);
 }
 
-static bool is_meant_member(const struct network *network, const struct dip_info *dip, const struct dip_info *step)
+// `network` is nullptr if the step leaves its plain addresses to the managers.
+static bool is_meant_member(const struct store *store, const struct network *network, const struct dip_info *dip,
+                            const struct dip_info *step)
 {
-	struct ip_addr address;
-	if (!is_own(dip, step) || dip_info_is_shared(dip) || !network_to_address(network, &dip->dip, &address))
+	struct ip_addr address = dip->dip;
+	if (!is_own(dip, step) || dip_info_is_shared(dip) || dip_info_is_machine(dip))
+		return false;
+	if (network != nullptr ? !network_to_address(network, &dip->dip, &address)
+	                       : network_prefixes_contain(&store->settings, &dip->dip))
 		return false;
 	return ip_addr_is_unspecified(&step->dip) ? dip_info_is_same_card(dip, step) : ip_addr_equal(&address, &step->dip);
 }
@@ -29,9 +36,9 @@ static const struct dip_info *next_own(const struct store *store, const struct d
 	const struct dip_info *own = nullptr;
 	if (ip_addr_is_unspecified(&step->move.network) && ip_addr_is_unspecified(after))
 		own = store_lookup_address(store, &step->dip);
-	for (uint32_t i = 0; network != nullptr && i < store_n_addresses(store); i++) {
+	for (uint32_t i = 0; (network != nullptr || dip_info_asks_for_plain(step)) && i < store_n_addresses(store); i++) {
 		const struct dip_info *dip = store_address(store, i);
-		if (ip_addr_compare(&dip->dip, after) <= 0 || !is_meant_member(network, dip, step))
+		if (ip_addr_compare(&dip->dip, after) <= 0 || !is_meant_member(store, network, dip, step))
 			continue;
 		if (own == nullptr || ip_addr_compare(&dip->dip, &own->dip) < 0)
 			own = dip;
@@ -165,7 +172,8 @@ static struct vm_identity identify_vm(const struct store *store, const struct di
 		if (network_find_block(network, &dip->dip) >= 0)
 			return vm_identity_of(network, dip->vm);
 	}
-	return (struct vm_identity){ dip->move.network, dip->vm };
+	return dip_info_asks_for_plain(dip) ? vm_identity_of(nullptr, dip->vm)
+	                                    : (struct vm_identity){ dip->move.network, dip->vm };
 }
 
 static const struct dip_info *find_occupant(const struct store *store, const struct dip_info *start)

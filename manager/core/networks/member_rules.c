@@ -4,6 +4,7 @@
 #include "common/model/objects/behaviours.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/schema.h"
 #include "common/model/value_text.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/leftovers.h"
@@ -264,8 +265,10 @@ int member_rules_check_vip(const struct network_facts *f, const struct vip_confi
 
 // ---- the members of a VM ----
 
-static bool is_of_vm(const struct dip_info *member, const struct dip_info *request)
+static bool is_of_vm(const struct store *store, const struct dip_info *member, const struct dip_info *request)
 {
+	if (store->schema >= SCHEMA_VM_LISTS && !vm_origin_may_use(&request->origin, &member->origin, request->move.adopts))
+		return false;
 	return !dip_info_is_shared(member) && request_is_of_nic(member->vm, leftovers_last_mac(member), request);
 }
 
@@ -282,7 +285,7 @@ const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, co
 			const struct dip_info *member = store_lookup_address(f->store, addr);
 			if (!ip_prefix_contains(block, addr))
 				break;
-			if (!ip_addr_equal(addr, after) && is_of_vm(member, request)) {
+			if (!ip_addr_equal(addr, after) && is_of_vm(f->store, member, request)) {
 				*after = *addr;
 				return member;
 			}
@@ -321,6 +324,22 @@ struct dip_info member_rules_any_nic(const struct dip_info *request)
 	struct dip_info any = *request;
 	memset(any.mac, 0, sizeof any.mac);
 	return any;
+}
+
+int member_rules_check_name(const struct network_facts *f, const struct network *network,
+                            const struct dip_info *request, struct error *err)
+{
+	struct dip_info any = member_rules_any_nic(request);
+	if (request->move.step != MOVE_START || member_rules_next_of_vm(f, network, &any, &(struct ip_addr){}) != nullptr)
+		return 0;
+	any.origin = (struct vm_origin){};
+	const struct dip_info *namesake = member_rules_next_of_vm(f, network, &any, &(struct ip_addr){});
+	if (namesake == nullptr)
+		return 0;
+	return error_set(
+		err, ERR_CONFLICT,
+		"name: network \"%s\" has another VM \"%s\", on host \"%s\"; rename one, or run `anantactl vm delete`",
+		network->name, request->vm, namesake->host);
 }
 
 bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_info *a, const struct dip_info *b)

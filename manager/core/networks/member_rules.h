@@ -53,6 +53,10 @@ NODISCARD int member_rules_allocate(const struct network_facts *f, const struct 
 // Returns a copy of the request without its MAC address, so that it matches any NIC of its VM.
 struct dip_info member_rules_any_nic(const struct dip_info *request);
 
+// Returns ERR_CONFLICT if the request starts a new member under a name that a VM of another origin has in the network.
+NODISCARD int member_rules_check_name(const struct network_facts *f, const struct network *network,
+                                      const struct dip_info *request, struct error *err);
+
 // Returns true if a VM that is rebuilt with new MACs keeps its addresses.
 bool member_rules_follow_rebuilds(const struct store *store);
 

@@ -62,7 +62,17 @@ static int take_stop(struct cluster_state *s, struct change *c, struct progress 
 {
 	if (cluster_state_check_rights(s, c, p, err) != 0)
 		return ERR_DENIED;
-	return run_rules_resolve_stop(s, &c->dip) ? cluster_state_put(s, c, p, err) : 0;
+	const struct dip_info asked = c->dip;
+	const bool has_origin = cluster_state_has_origin(s, c);
+	if (!run_rules_resolve_stop(s, &c->dip)) {
+		const struct dip_info *old = store_lookup_address(&s->store, &asked.dip);
+		if (!has_origin || old == nullptr || !old->is_stopped || strcmp(old->vm, asked.vm) != 0)
+			return 0;
+		c->dip = *old; // a list may adopt a VM that is stopped already
+	}
+	if (has_origin && strcmp(c->dip.host, asked.host) == 0)
+		c->dip.origin = asked.origin;
+	return cluster_state_put(s, c, p, err);
 }
 
 // A start or a preparation takes its interface from the stale attachments there.
@@ -293,10 +303,14 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 	if (change_is_of_locator_plan(c))
 		return cluster_state_take_locator_plan(s, c, p, err);
 	const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);
+	if (cluster_state_has_origin(s, c))
+		TRY(cluster_state_rename_vm(s, &c->dip, p, err));
 	if (change_names_network(c))
 		return cluster_state_take_members(s, c, has_policy ? c + 1 : nullptr, p, err);
 	if (change_is_policy_of_attachment(changes, i) && change_names_network(c - 1))
 		return 0; // it was taken with its request
+	if (cluster_state_has_origin(s, c))
+		TRY(cluster_state_check_origin(s, &c->dip, err));
 	if (run_rules_replicas_free(&s->store) && run_rules_stop_frees(&s->store, &p->author, c) &&
 	    free_address(s, c, p, err) != 0)
 		return err->code;

@@ -4,11 +4,13 @@
 #include "common/model/networks/member_name.h"
 #include "common/model/networks/network_map.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/schema.h"
 #include "common/model/value_text.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/plain_rules.h"
 #include "manager/core/state/run_rules.h"
 #include "manager/core/trust/rights.h"
 
@@ -101,6 +103,8 @@ static bool is_unknown_nic(const struct network_facts *f, const struct network *
 // since it may belong to a NIC that was started a moment ago.
 static bool has_ended(const struct store *store, const struct dip_info *member, const struct dip_info *request)
 {
+	if (!run_rules_may_replace_nic(store, member, request))
+		return false;
 	if (member->is_stopped)
 		return true;
 	if (request->move.step != MOVE_START || member->move.other_interface[0] != '\0')
@@ -206,9 +210,31 @@ static int take_for_member(struct cluster_state *s, const struct change *request
 	return code;
 }
 
+// Applies a request that leaves its plain addresses to the managers.
+static int take_plain(struct cluster_state *s, const struct change *request, const struct change *policy,
+                      struct progress *p, struct error *err)
+{
+	const char *tenant = policy != nullptr && !policy->is_delete ? policy->policy->tenant : "";
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	if (p->author.role == IDENTITY_TENANT)
+		return error_set(err, ERR_DENIED, "a tenant may not attach or stop VMs; that needs the role placer");
+	TRY(plain_rules_list(s, &request->dip, tenant, &dips, err));
+	for (uint32_t i = 0; i < dips.n; i++) {
+		const struct dip_info *old = store_lookup_dip(&s->store, &dips.items[i]);
+		struct change step = *request;
+		dip_info_keep_options_of_family(&step.dip, &dips.items[i]);
+		if (old != nullptr && is_at_interface(old, &step.dip)) // the NIC's other addresses may still have an old MAC
+			step.dip.move.takes_interface = true;
+		TRY(take_for_member(s, &step, policy, &dips.items[i], p, err));
+	}
+	return 0;
+}
+
 int cluster_state_take_members(struct cluster_state *s, const struct change *request, const struct change *policy,
                                struct progress *p, struct error *err)
 {
+	if (dip_info_asks_for_plain(&request->dip) && s->store.schema >= SCHEMA_VM_LISTS)
+		return take_plain(s, request, policy, p, err);
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct network *network = store_lookup_network(&s->store, &request->dip.move.network);
 	const struct identity *author = &p->author;
@@ -222,6 +248,8 @@ int cluster_state_take_members(struct cluster_state *s, const struct change *req
 		return error_set(err, ERR_NOT_FOUND, "network: the tenant has no such network; see `anantactl network list`");
 	if (network == nullptr || (!is_granted && !is_own_stop))
 		return rights_deny_network(author, err);
+	if (cluster_state_has_origin(s, request))
+		TRY(member_rules_check_name(&facts, network, &request->dip, err));
 	const struct dip_info *replaced = find_replaced_nic(&facts, network, &request->dip);
 	struct change step = *request;
 	if (replaced != nullptr && is_at_interface(replaced, &request->dip))
@@ -233,12 +261,24 @@ int cluster_state_take_members(struct cluster_state *s, const struct change *req
 	return 0;
 }
 
+// A host names only itself in a request, so it sees no other host's addresses.
+static bool may_see_plain(const struct store *store, const struct identity *reader, const struct dip_info *dip)
+{
+	const struct change detach = { .key = object_key_of(OBJECT_DIP, dip), .is_delete = true };
+	return reader->role == IDENTITY_AGENT || rights_check_change(store, reader, &detach, &(struct error){}) == 0;
+}
+
 void cluster_state_get_members(const struct cluster_state *s, const struct identity *reader,
                                const struct dip_info *request, struct member_address ret_members[2])
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct network *network = store_lookup_network(&s->store, &request->move.network);
 	memset(ret_members, 0, 2 * sizeof *ret_members);
+	for (int family = 0; dip_info_asks_for_plain(request) && family < 2; family++) {
+		const struct dip_info *dip = plain_rules_find(s, request, family == 0);
+		if (dip != nullptr && may_see_plain(&s->store, reader, dip))
+			ret_members[family].dip = ret_members[family].address = dip->dip;
+	}
 	for (int family = 0; network != nullptr && family < 2; family++) {
 		const struct dip_info *member = member_rules_find(&facts, network, request, family == 0);
 		if (member == nullptr || !(rights_has_network(&s->store, reader, network->tenant) ||

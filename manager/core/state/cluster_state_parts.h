@@ -65,6 +65,14 @@ NODISCARD int cluster_state_record_former_dips(struct cluster_state *s, const st
 NODISCARD int cluster_state_take_members(struct cluster_state *s, const struct change *request,
                                          const struct change *policy, struct progress *p, struct error *err);
 
+// Returns true if the change is a step with an origin, and the site's schema lets the managers heed that.
+bool cluster_state_has_origin(const struct cluster_state *s, const struct change *c);
+// Gives the addresses that have the step's origin the step's VM name, so that the rules of names find them.
+NODISCARD int cluster_state_rename_vm(struct cluster_state *s, const struct dip_info *step, struct progress *p,
+                                      struct error *err);
+// Returns ERR_CONFLICT if the step's DIP belongs to a VM of the same name that the step's origin may not use.
+NODISCARD int cluster_state_check_origin(const struct cluster_state *s, const struct dip_info *step, struct error *err);
+
 // Keeps the policy of an address that its host is about to free, unless the VM's definition names all of it.
 NODISCARD int cluster_state_keep_policy(struct cluster_state *s, const struct ip_addr *addr, struct progress *p,
                                         struct error *err);

@@ -248,10 +248,11 @@ static bool append_run(const struct turn *t, const char *text, const struct dip_
 	return dip->is_stopped || old->is_stopped;
 }
 
-static bool is_same_but_for_locators(const struct dip_info *old, const struct dip_info *dip)
+static bool is_same_for_operators(const struct dip_info *old, const struct dip_info *dip)
 {
 	struct dip_info relocated = *old;
 	dip_info_copy_locators(&relocated, dip);
+	relocated.origin = dip->origin;
 	return dip_info_equal(&relocated, dip);
 }
 
@@ -269,7 +270,7 @@ static void append_dip(const struct turn *t)
 		return;
 	}
 	if (dip != NULL && old != NULL &&
-	    (is_same_but_for_locators(old, dip) || append_run(t, text, old, dip) || append_move(t, text, old, dip)))
+	    (is_same_for_operators(old, dip) || append_run(t, text, old, dip) || append_move(t, text, old, dip)))
 		return;
 	if (!replays_before(t->store, SCHEMA_SITES) && dip == NULL && dip_info_is_machine(old))
 		append(t, event_make(EVENT_DIP_DETACHED, text, "it was the own address of host %s", old->host));

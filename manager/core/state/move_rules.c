@@ -5,6 +5,7 @@
 #include "common/base/scope.h"
 #include "common/model/objects/covered.h"
 #include "common/model/replay/old_schemas.h"
+#include "common/model/schema.h"
 #include "common/model/value_text.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/rules.h"
@@ -104,6 +105,8 @@ static int prepare_move(const struct cluster_state *s, const struct dip_info *as
 	memcpy(there.host, asked->host, sizeof there.host);
 	memcpy(there.interface, asked->interface, sizeof there.interface);
 	TRY(rules_check_place(s, &there, err));
+	if (s->store.schema >= SCHEMA_VM_LISTS && !vm_origin_is_set(&dip->origin))
+		dip->origin = asked->origin;
 	if (!is_same(m->other_host, asked->host))
 		m->other_slot = 0;
 	memcpy(m->other_host, asked->host, sizeof m->other_host);

@@ -140,7 +140,8 @@ bool nic_rules_may_close(const struct store *store, const struct change_list *ch
 	for (uint32_t i = 0; nic_rules_apply(store) && i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);
-		if (change_names_network(c) && c->dip.move.step != MOVE_STOP && !has_policy)
+		if (change_names_network(c) && !dip_info_asks_for_plain(&c->dip) && c->dip.move.step != MOVE_STOP &&
+		    !has_policy)
 			return true;
 		if (c->key.kind != OBJECT_DIP_POLICY || c->is_delete)
 			continue;

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/fields.h"
 #include "common/model/objects/behaviours.h"
+#include "common/model/schema.h"
 #include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/walls/declared_policy.h"
@@ -48,6 +49,14 @@ static bool has_no_vm(const struct store *store, const struct dip_info *dip)
 bool run_rules_is_stale(const struct store *store, const struct dip_info *dip)
 {
 	return has_no_vm(store, dip) || is_lost(store, dip->host);
+}
+
+// A list tells only its own host which NICs a VM still has, so a NIC on another host may be about to follow.
+bool run_rules_may_replace_nic(const struct store *store, const struct dip_info *dip, const struct dip_info *request)
+{
+	if (store->schema < SCHEMA_VM_LISTS || !vm_origin_is_set(&request->origin) || request->move.adopts)
+		return true;
+	return is_same(dip->host, request->host);
 }
 
 // ---- starts ----
@@ -120,6 +129,8 @@ int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, s
 	} else if (old != nullptr) {
 		keep_options(old, dip);
 	}
+	if (s->store.schema >= SCHEMA_VM_LISTS && (dip->move.step != MOVE_START || !vm_origin_is_set(&dip->origin)))
+		dip->origin = old != nullptr && is_same(old->vm, dip->vm) ? old->origin : (struct vm_origin){};
 	dip->is_stopped = false;
 	dip->last_mac = 0;
 	dip->rank = old != nullptr ? old->rank : next_rank(s, dip);
@@ -148,7 +159,15 @@ bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *
 
 // ---- stops ----
 
-// After a switch, the old host keeps its interface until the VM has ended there. If the VM ends here first, its migration has failed.
+// After a switch, the old host keeps its interface until the VM has ended there. If the VM leaves the new host first,
+// its migration may have failed, and the address goes back. The old host's own list then decides whether the VM runs.
+static bool returns_to_old_host(const struct store *store, const struct dip_info *old, const struct dip_info *stop)
+{
+	if (!is_same(old->host, stop->host) || old->move.other_interface[0] == '\0')
+		return false;
+	return store->schema < SCHEMA_VM_LISTS || (stop->move.may_return && !is_lost(store, old->move.other_host));
+}
+
 bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 {
 	const struct dip_info asked = *dip;
@@ -156,7 +175,7 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 	if (old == nullptr || !is_same(old->vm, asked.vm) || dip_info_interface_on(old, asked.host)[0] == '\0')
 		return false;
 	*dip = *old;
-	if (is_same(old->host, asked.host) && old->move.other_interface[0] != '\0')
+	if (returns_to_old_host(&s->store, old, &asked))
 		dip->move.is_incoming = true;
 	if (move_rules_leave(s, asked.host, dip))
 		return true;

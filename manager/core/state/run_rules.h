@@ -4,7 +4,8 @@
 //
 //   START  for the VM that has the address. It must be stopped, on this host, or stale: its port has no VM, or nothing reaches its host.
 //          On another host, the host that the route leads to forwards, as after a move. Options that it leaves out keep their values
-//   STOP   by the host that runs this VM; in a move it is a LEAVE. Any other stop changes nothing
+//   STOP   by the host that runs this VM; in a move it is a LEAVE, but after the switch the new host
+//          keeps the address unless the stop has `may_return`. Any other stop changes nothing
 //   put    (`host attach`) starts a stopped VM, too. It may name another VM only at the same interface, or if the attachment is stale
 #pragma once
 
@@ -27,6 +28,9 @@ bool run_rules_replicas_free(const struct store *store);
 
 // Returns true if the attachment's port has no VM, or if its host is revoked or cannot be reached.
 bool run_rules_is_stale(const struct store *store, const struct dip_info *dip);
+
+// Returns true if the request's new NIC may inherit this address of its VM, provided that the address's NIC has ended.
+bool run_rules_may_replace_nic(const struct store *store, const struct dip_info *dip, const struct dip_info *request);
 
 // Finds a stale attachment that holds the interface of this START or PREPARE, and sets *ret_stop to its STOP.
 // Returns false if there is none.

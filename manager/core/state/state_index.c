@@ -85,6 +85,11 @@ static void list_vm_of_dip(const void *object, struct keys *keys)
 	add_name(keys, ((const struct dip_info *)object)->vm);
 }
 
+static void list_origin_of_dip(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct dip_info *)object)->origin.id);
+}
+
 static void list_sharers_of_dip(const void *object, struct keys *keys)
 {
 	const struct dip_sharing *sharing = &((const struct dip_info *)object)->sharing;
@@ -199,6 +204,7 @@ static const struct set_kind {
 	{ OBJECT_HISTORY, offsetof(struct state_index, in_history), list_dips_of_history },
 	{ OBJECT_DIP, offsetof(struct state_index, attached), list_hosts_of_dip },
 	{ OBJECT_DIP, offsetof(struct state_index, vms), list_vm_of_dip },
+	{ OBJECT_DIP, offsetof(struct state_index, origins), list_origin_of_dip },
 	{ OBJECT_DIP, offsetof(struct state_index, shared), list_sharers_of_dip },
 	{ OBJECT_DIP, offsetof(struct state_index, moving), list_move_of_dip },
 	{ OBJECT_GROUP, offsetof(struct state_index, groups), list_tenant_of_group },

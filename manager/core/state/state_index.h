@@ -27,6 +27,7 @@ struct state_index {
 	struct addr_index in_history; // of a DIP: the VIPs whose history has it
 	struct addr_index attached; // of a host's name: the DIPs attached there, and those whose move it has a part in
 	struct addr_index vms; // of a VM's name: its DIPs, attached or stopped
+	struct addr_index origins; // of a VM's id in its orchestrator: likewise
 	struct addr_index shared; // of a DIP: the addresses that it shares
 	struct addr_index moving; // of the name STATE_INDEX_MOVING: the DIPs in which several hosts have a part
 	struct addr_index vips; // of a tenant's name, as are the next two

@@ -17,6 +17,23 @@ struct author {
 	char text[IDENTITY_TEXT_BYTES];
 };
 
+// Returns true if `hosts.tenants` lets this host run any VM. A grant that lists tenants still confines its host, and a
+// tenant's own machine gets no rights over other tenants.
+static bool runs_any_vm(const struct store *s, const struct identity *who)
+{
+	if (who->role != IDENTITY_AGENT || s->settings.host_tenants != HOST_TENANTS_ALL)
+		return false;
+	const struct grant *g = store_lookup_grant(s, who);
+	const struct object_key key = object_key_of_name(OBJECT_JOIN, who->name);
+	const struct join *j = store_lookup(s, &key);
+	return (g == nullptr || g->n_tenants == 0) && (j == nullptr || j->tenant[0] == '\0');
+}
+
+static bool has_tenant(const struct author *a, const char *tenant)
+{
+	return grant_has_tenant(a->grant, tenant) || runs_any_vm(a->store, a->who);
+}
+
 bool rights_has_dip(const struct store *s, const struct grant *g, const struct ip_addr *dip)
 {
 	const struct dip_policy *p = store_lookup_policy(s, dip);
@@ -37,13 +54,15 @@ bool rights_grant_has_network(enum identity_role role, const struct grant *g, co
 
 bool rights_has_network(const struct store *s, const struct identity *who, const char *tenant)
 {
-	return rights_grant_has_network(who->role, store_lookup_grant(s, who), tenant);
+	return rights_grant_has_network(who->role, store_lookup_grant(s, who), tenant) || runs_any_vm(s, who);
 }
 
 int rights_deny_network(const struct identity *who, struct error *err)
 {
-	return error_set(err, ERR_DENIED, "network: no tenant that is granted to %s has this network; see `anantactl %s`",
-	                 IDENTITY_TEXT(who), who->role == IDENTITY_AGENT ? "host set --tenants" : "grant set");
+	return error_set(err, ERR_DENIED, "network: no tenant that is granted to %s has this network; see %s",
+	                 IDENTITY_TEXT(who),
+	                 who->role == IDENTITY_AGENT ? "`anantactl host set --tenants`, or the setting hosts.tenants"
+	                                             : "`anantactl grant set`");
 }
 
 // A host may complete, stop, restart and detach a DIP that an operator has attached there.
@@ -86,7 +105,7 @@ static int deny_addr(const struct author *a, const char *field, const struct ip_
 
 static int check_tenant(const struct author *a, const char *tenant, struct error *err)
 {
-	if (grant_has_tenant(a->grant, tenant))
+	if (has_tenant(a, tenant))
 		return 0;
 	return error_set(err, ERR_DENIED, "tenant: \"%s\" is not granted to %s", tenant, a->text);
 }
@@ -116,7 +135,7 @@ static int check_tenants_of_policy(const struct author *a, const struct change *
 	const struct dip_policy *old = store_lookup_policy(a->store, &c->key.addr);
 	if (old != nullptr && !c->is_delete && fields_equal(&dip_policy_record, old, c->policy))
 		return 0;
-	if (old != nullptr && old->tenant[0] != '\0' && !grant_has_tenant(a->grant, old->tenant))
+	if (old != nullptr && old->tenant[0] != '\0' && !has_tenant(a, old->tenant))
 		return deny_addr(a, "dip", &c->key.addr, err);
 	return c->is_delete || c->policy->tenant[0] == '\0' ? 0 : check_tenant(a, c->policy->tenant, err);
 }
@@ -133,6 +152,8 @@ static int deny_prefix(const struct author *a, const char *field, const struct i
 int rights_check_takeover(const struct store *s, const struct identity *agent, const struct dip_info *dip,
                           struct error *err)
 {
+	if (runs_any_vm(s, agent) && !dip_info_is_machine(dip))
+		return 0;
 	const struct grant *g = store_lookup_grant(s, agent);
 	const char *owner = store_owner(s, &dip->dip);
 	const bool has_dip = may_attach(s, g, &dip->dip);
@@ -166,13 +187,14 @@ static int check_agent(const struct author *a, const struct change *c, struct er
 		return 0;
 	if (c->key.kind == OBJECT_DIP_POLICY)
 		return check_tenants_of_policy(a, c, err);
-	if (attaches && !is_own && !may_attach(a->store, a->grant, &c->dip.dip))
+	const bool takes_over = old != nullptr && runs_any_vm(a->store, a->who);
+	if (attaches && !is_own && !takes_over && !may_attach(a->store, a->grant, &c->dip.dip))
 		return deny_prefix(a, "dip", &c->dip.dip, err);
 	if (attaches && !is_own && old != nullptr && !replays_before(a->store, SCHEMA_OWNERS) &&
 	    rights_check_takeover(a->store, a->who, old, err) != 0)
 		return ERR_DENIED;
 	const bool has_new_via =
-		attaches && dip_info_has_via(&c->dip) && !(is_own && ip_addr_equal(&old->via, &c->dip.via));
+		attaches && dip_info_has_via(&c->dip) && !((is_own || takes_over) && ip_addr_equal(&old->via, &c->dip.via));
 	return has_new_via && !grant_has_dip(a->grant, &c->dip.via) ? deny_prefix(a, "via", &c->dip.via, err) : 0;
 }
 

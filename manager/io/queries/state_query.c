@@ -2,9 +2,12 @@
 
 #include <string.h>
 
+#include "common/base/scope.h"
 #include "common/model/objects/announced.h"
 #include "manager/core/pools/pool_search.h"
+#include "manager/core/queries/host_vms.h"
 #include "manager/core/queries/query_answer.h"
+#include "manager/core/state/plain_rules.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
@@ -107,11 +110,35 @@ static void ignore_stored_health(struct query *q)
 		q->by = q->n_addrs > 0 ? QUERY_KEY : QUERY_ALL;
 }
 
+static void answer_agent(struct peer *p, uint64_t request_id)
+{
+	const struct cluster_state *state = server_readable_state(p->server);
+	SCOPED(change_list_fini) struct change_list objects = {};
+	struct error err = {};
+	if (host_vms_list(state, p->who.name, &objects) == 0) {
+		server_send_update(p, request_id, &(struct update){ .to_version = state->store.version, .changes = objects });
+		return;
+	}
+	error_set(&err, ERR_NO_MEMORY, "out of memory");
+	server_send_error(p, request_id, &err);
+}
+
+static void add_prefix_usage(struct peer *p, const struct query *q, struct query_page *page)
+{
+	const struct sight sight = peer_sight(p);
+	if ((q->with & WITH_PREFIXES) != 0 && sight_is_whole(&sight) && !page->has_next)
+		plain_rules_fill_usage(sight.state, q->name, page);
+}
+
 void state_query_answer(struct peer *p, struct message *request)
 {
 	struct server *s = p->server;
 	struct error err = {};
 	struct query_answer a;
+	if (p->who.role == IDENTITY_AGENT) { // permissions_check has admitted only host_vms_is_own_query
+		answer_agent(p, request->request_id);
+		return;
+	}
 	if (request->state_request.query.kind == 0) {
 		s->state_queries->n_whole += ip_addr_is_unspecified(&request->state_request.vip);
 		replies_send_state(p, request);
@@ -128,6 +155,7 @@ void state_query_answer(struct peer *p, struct message *request)
 	if (request->state_request.query.kind == OBJECT_NETWORK && !p->reads_copy)
 		a.page.silent_resolvers = check_resolvers(s, &request->state_request.query);
 	a.page.former_vip = find_former_vip(p, &request->state_request.query);
+	add_prefix_usage(p, &request->state_request.query, &a.page);
 	add_pool_usage(s, &a.objects);
 	add_announcements(s, &a.objects);
 	if (a.is_private) {

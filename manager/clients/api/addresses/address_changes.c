@@ -276,6 +276,13 @@ static json_t *warn_of_vips(const char *dip, const json_t *vips)
 	                              dip, n > 1 ? "s" : "", names));
 }
 
+void addresses_warn_of_vips(const struct store *state, const struct ip_addr *dip, json_t *warnings)
+{
+	json_auto_t *vips = find_vips(state, dip);
+	json_auto_t *own = json_array_size(vips) > 0 ? warn_of_vips(IP_ADDR_TEXT(dip), vips) : nullptr;
+	json_array_extend(warnings, own);
+}
+
 // A DIP that moves, or has moved, only leaves the host.
 static int confine_to_host(const struct dip_info *dip, const char *host, struct change *delete, struct error *err)
 {

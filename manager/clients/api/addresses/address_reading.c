@@ -235,6 +235,33 @@ int addresses_show(struct api_call *call, json_t *args, json_t **ret_result)
 	return code;
 }
 
+// A VM has the state of its first address that is not simply attached, and the host of one that runs.
+int addresses_show_vm(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	SCOPED(addr_list_fini) struct addr_list dips = {};
+	SCOPED(release_view) struct address_view view = {};
+	TRY(addresses_fetch_vm(call, args, &dips));
+	TRY(client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err));
+	TRY(fetch_view(call, dips.items, dips.n, &view));
+	const struct dip_info *first = store_lookup_address(&call->state, dips.items);
+	const char *state = "attached";
+	json_t *addresses = json_array();
+	for (uint32_t i = 0; i < dips.n; i++) {
+		const struct dip_info *dip = store_lookup_address(&call->state, &dips.items[i]);
+		json_t *row = address_json_make(&view, dip);
+		json_array_append_new(addresses, row);
+		first = first->is_stopped && !dip->is_stopped ? dip : first;
+		state = strcmp(state, "attached") == 0 ? json_get_text(row, "state") : state;
+	}
+	const char *tenant = store_owner(&call->state, &first->dip);
+	const bool is_listed = vm_origin_is_set(&first->origin);
+	*ret_result = json_pack("{s:s, s:s?, s:s, s:s, s:s?, s:s?, s:o}", "vm", first->vm, "tenant",
+	                        tenant[0] != '\0' ? tenant : nullptr, "host", first->host, "state", state, "orchestrator",
+	                        is_listed ? first->origin.orchestrator : nullptr, "id",
+	                        is_listed ? first->origin.id : nullptr, "addresses", addresses);
+	return 0;
+}
+
 int addresses_show_attachment(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct dip_info *dip = address_fetch(call, args, WITH_POLICY);

@@ -4,6 +4,7 @@
 #include "manager/clients/api/addresses/address_fetch.h"
 #include "manager/clients/api/addresses/drain_progress.h"
 #include "manager/clients/api/plan/edit.h"
+#include "manager/core/state/addr_list.h"
 
 int addresses_list(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show(struct api_call *call, json_t *args, json_t **ret_result);
@@ -25,10 +26,20 @@ int addresses_move_cold(struct api_call *call, json_t *args, json_t **ret_result
 int addresses_prepare_move(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_cancel_move(struct api_call *call, json_t *args, json_t **ret_result);
-// Attaches a starting VM to a private network.
+// Attaches a starting VM to a private network, or to addresses of its host's prefixes.
 int addresses_start_member(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_prepare_member(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_stop_member(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_show_vm(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_stop_vm(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_delete_vm(struct api_call *call, json_t *args, json_t **ret_result);
+
+// Fetches the VM that the argument "vm" names or that has this address, replacing call->state, and lists its addresses.
+// Returns ERR_CONFLICT if several VMs have that name.
+NODISCARD int addresses_fetch_vm(struct api_call *call, const json_t *args, struct addr_list *dips);
+
+// Appends a warning if VIPs of `state` use a DIP that is about to be deleted.
+void addresses_warn_of_vips(const struct store *state, const struct ip_addr *dip, json_t *warnings);
 
 // Asks the DIP's host whether a VM may use the DIP's interface. Returns ERR_CONFLICT if the host refuses.
 NODISCARD int addresses_check_interface(struct api_call *call, const struct dip_info *dip);

@@ -71,6 +71,17 @@ static const struct shape shapes[] = {
 	  "{vm: string, host: string, network: string, tenant: string, addresses: [address] (private ones, IPv4 first; a "
 	  "dry run allocates none), ...Change, warnings?: [string]}",
 	  "The outcome of a member's start, move or stop." },
+	{ "PlainChange",
+	  "{vm: string, host: string, addresses: [address] (IPv4 first; a dry run allocates none), ...Change, "
+	  "warnings?: [string]}",
+	  "The outcome of the start or move of a plain VM that names no address." },
+	{ "Vm",
+	  "{vm: string, tenant: string|null, host: string, state: string (That of its first address that is not attached), "
+	  "orchestrator: string|null (Whose list has attached it), id: string|null (Its identity there), "
+	  "addresses: [Address]}",
+	  "A VM with all its addresses." },
+	{ "VmChange", "{vm: string, host: string, dips: [address], ...Change, warnings?: [string]}",
+	  "The result of stopping or deleting a VM." },
 	{ "ColdMove", "{vm: string, from: string, host: string, dips: [address], ...Change, warnings?: [string]}",
 	  "The result of moving a powered-off VM." },
 	{ 0 },
@@ -100,6 +111,10 @@ static const struct shape shapes[] = {
 		ARG("network", ARG_TEXT, IN_PATH, "The network's name."), ARG("vm", ARG_TEXT, IN_PATH, "The VM's name.")
 #define ARG_ONE_ADDRESS(place) \
 	ARG("address", ARG_TEXT, place, "One private address. The default is the VM's addresses of both families.")
+#define ARG_ANY_VM ARG("vm", ARG_TEXT, IN_PATH, "The VM: NAME, NAME@TENANT, or one of its addresses.")
+#define ARGS_DHCP                                                                            \
+	ARG("dns", ARG_JSON, IN_BODY, "Up to two DNS servers, for DHCP.", .shape = "[address]"), \
+		ARG("gateway", ARG_TEXT, IN_BODY, "The IPv4 gateway for DHCP, like 10.1.1.1/24.")
 #define ARGS_PLACE ARGS_PORT, ARG("vm", ARG_TEXT, IN_BODY, "The VM's name.", .is_required = true)
 #define ARGS_POLICY ARG("tenant", ARG_TEXT, IN_BODY, "The DIP's tenant."), ARGS_PROTECTIONS
 
@@ -147,8 +162,7 @@ static const struct operation operations[] = {
 	  "tenant, security groups and limits take effect only if they differ from those of the previous start.",
 	  ARGUMENTS(ARG_DIP, ARGS_PLACE, ARGS_CARD,
 	            ARG("via", ARG_ADDRESS, IN_BODY, "An address of the other family to which its packets are tunnelled."),
-	            ARG("dns", ARG_JSON, IN_BODY, "Up to two DNS servers, for DHCP.", .shape = "[address]"),
-	            ARG("gateway", ARG_TEXT, IN_BODY, "The IPv4 gateway for DHCP, like 10.1.1.1/24."), ARGS_POLICY,
+	            ARGS_DHCP, ARGS_POLICY,
 	            ARG("replace", ARG_FLAG, IN_QUERY, "Clear omitted fields, except groups and limits."), ARGS_EDIT),
 	  "AddressChange", .may_create = true, .run = addresses_attach },
 	{ "attachment.delete", "DELETE", "/v1/addresses/{dip}/attachment", "Detach a stopped VM",
@@ -185,6 +199,25 @@ static const struct operation operations[] = {
 	            ARG("host", ARG_HOST_NAME, IN_QUERY, "The host on which the VM has ended.", .is_required = true),
 	            ARG_ONE_ADDRESS(IN_QUERY), ARG_DRY_RUN, ARG_WAIT),
 	  "MemberChange", .run = addresses_stop_member },
+	{ "vm.show", "GET", "/v1/vms/{vm}", "Show a VM with all its addresses", .arguments = ARGUMENTS(ARG_ANY_VM),
+	  .result = "Vm", .is_shared = true, .run = addresses_show_vm },
+	{ "vm.delete", "DELETE", "/v1/vms/{vm}", "Delete all addresses of a VM",
+	  .arguments = ARGUMENTS(ARG_ANY_VM, ARG_DRY_RUN, ARG_WAIT), .result = "VmChange", .run = addresses_delete_vm },
+	{ "vm.put", "PUT", "/v1/vms/{vm}/attachment", "Attach a starting plain VM without naming an address",
+	  "The first start allocates an address of each family from the host's prefixes. Omitted fields keep their values.",
+	  ARGUMENTS(ARG("vm", ARG_TEXT, IN_PATH, "The VM's name."), ARGS_PORT, ARGS_CARD, ARGS_DHCP, ARGS_POLICY,
+	            ARG("replace", ARG_FLAG, IN_QUERY, "Clear omitted fields, except groups and limits."), ARG_DRY_RUN,
+	            ARG_WAIT),
+	  "PlainChange", .run = addresses_start_member },
+	{ "vm.prepare", "PUT", "/v1/vms/{vm}/move", "Prepare the live move of a plain VM's NIC",
+	  .arguments =
+	      ARGUMENTS(ARG("vm", ARG_TEXT, IN_PATH, "The VM's name."), ARGS_PORT, ARGS_CARD, ARG_DRY_RUN, ARG_WAIT),
+	  .result = "PlainChange", .run = addresses_prepare_member },
+	{ "vm.stop", "DELETE", "/v1/vms/{vm}/attachment", "Detach all addresses of a stopped VM",
+	  .arguments = ARGUMENTS(
+		  ARG_ANY_VM, ARG("host", ARG_HOST_NAME, IN_QUERY, "The host on which the VM has ended.", .is_required = true),
+		  ARG_DRY_RUN, ARG_WAIT),
+	  .result = "VmChange", .run = addresses_stop_vm },
 	{ "move.list", "GET", "/v1/moves", "List the moves that have not settled",
 	  "With a filter, a page may be short or empty although `next` is set.",
 	  ARGUMENTS(

@@ -178,6 +178,10 @@ json_t *attachment_make_member(const json_t *args, const struct member_address m
 	json_t *result = json_pack("{s:s, s:s, s:s, s:s, s:o}", "vm", json_get_text(args, "vm"), "host",
 	                           json_get_text(args, "host"), "network", json_get_text(args, "network"), "tenant",
 	                           json_get_text(args, "tenant"), "addresses", addresses);
+	if (json_given(args, "network") == nullptr) {
+		json_object_del(result, "network");
+		json_object_del(result, "tenant");
+	}
 	if (json_array_size(warnings) > 0)
 		json_object_set(result, "warnings", warnings);
 	return result;
@@ -186,7 +190,7 @@ json_t *attachment_make_member(const json_t *args, const struct member_address m
 void attachment_warn_of_name(const struct attachment *a, const char *network, json_t *result)
 {
 	const struct dip_info *dip = &a->changes[0].dip;
-	if (dip->move.step != MOVE_NONE && dip->move.step != MOVE_START)
+	if (network[0] == '\0' || (dip->move.step != MOVE_NONE && dip->move.step != MOVE_START))
 		return;
 	json_auto_t *warnings = json_pack("[o*]", member_dns_warn("vm", dip->vm, network));
 	body_add_warnings(result, warnings);
@@ -201,6 +205,8 @@ int attachment_read(const json_t *args, enum move_step step, struct attachment *
 	dip->move.step = (uint8_t)step;
 	if (json_given(args, "network") != nullptr)
 		TRY(read_membership(args, dip, err));
+	else if (json_given(args, "dip") == nullptr)
+		dip->move.network = NETWORK_PLAIN;
 	a->changes[a->n++].key = object_key_of_addr(OBJECT_DIP, &dip->dip);
 	if (json_given(args, "host") != nullptr)
 		TRY(edit_read_name(args, "host", dip->host, err));

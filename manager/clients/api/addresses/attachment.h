@@ -15,12 +15,14 @@ struct attachment {
 // Builds the changes for an attachment and its policy from the arguments. The caller calls attachment_fini even after a
 // failure.
 // MOVE_STOP reads only "dip", "host" and "vm". A request to an agent needs no "host". With "network" and "tenant", an
-// optional "address" in that network takes the place of "dip".
+// optional "address" in that network takes the place of "dip". With neither, the managers find or choose the VM's
+// plain addresses.
 NODISCARD int attachment_read(const json_t *args, enum move_step step, struct attachment *ret_attachment,
                               struct error *err);
 void attachment_fini(struct attachment *a);
 
-// Returns the fields of the shape MemberChange that follow from the arguments and from the managers' answer, `members`.
+// Returns the fields of the shape MemberChange or PlainChange that follow from the arguments and from the managers'
+// answer, `members`.
 json_t *attachment_make_member(const json_t *args, const struct member_address members[2]);
 
 // Adds a warning to the result if the VM joins this network under a name that DNS cannot hold.

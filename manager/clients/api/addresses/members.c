@@ -1,4 +1,7 @@
-// Starts, moves and stops a VM by its name and network. The managers find or allocate its addresses.
+// Starts, moves and stops a VM by its name, and by its network if it has one.
+// The managers find or allocate its addresses.
+#include <string.h>
+
 #include "common/base/scope.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/api/addresses/addresses.h"
@@ -38,7 +41,11 @@ static int keep_protections(struct api_call *call, const json_t *args, struct at
 	for (uint32_t i = 0; old == nullptr && i < call->state.policies.n; i++) {
 		const struct dip_policy *p = store_policy(&call->state, i);
 		const struct network *n = vm_lookup_network(&call->state, &p->dip);
-		old = n != nullptr && ip_addr_equal(&n->id, &dip->move.network) ? p : nullptr;
+		const bool has_tenant =
+			json_given(args, "tenant") == nullptr || strcmp(json_get_text(args, "tenant"), p->tenant) == 0;
+		const bool is_meant =
+			n != nullptr ? ip_addr_equal(&n->id, &dip->move.network) : dip_info_asks_for_plain(dip) && has_tenant;
+		old = is_meant ? p : nullptr;
 	}
 	if (old == nullptr)
 		return 0;

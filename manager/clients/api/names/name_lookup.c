@@ -145,8 +145,14 @@ static int find_dip_of_interface(struct api_call *call, const char *text, const 
 		return 0;
 	}
 	TRY(vm_lookup_fetch(call->client, text, &call->state, &call->err));
+	if (ip_addr_is_unspecified(dip) && find_only_member(&call->state, text, ret_dip))
+		return 0;
+	if (ip_addr_is_unspecified(dip) && vm_lookup_count(in, text, ret_dip) > 1) {
+		*ret_dip = *dip; // the name stands for the whole VM
+		return 0;
+	}
 	if (ip_addr_is_unspecified(dip))
-		return find_only_member(&call->state, text, ret_dip) ? 0 : find_vm(call, in, text, ret_dip);
+		return find_vm(call, in, text, ret_dip);
 	const struct dip_info *given = store_lookup_address(&call->state, dip);
 	if (given == nullptr || !vm_lookup_matches(in, text, given))
 		return error_set(&call->err, ERR_NOT_FOUND, "vm: %s is not an address of \"%s\"", IP_ADDR_TEXT(dip), text);
@@ -158,6 +164,8 @@ static int find_interface(struct api_call *call, const char *text, const struct 
                           struct named_object *found)
 {
 	TRY(find_dip_of_interface(call, text, dip, &found->addr));
+	if (ip_addr_is_unspecified(&found->addr))
+		return 0;
 	memcpy(found->name.name, store_lookup_address(&call->state, &found->addr)->vm, NAME_BYTES);
 	const struct network *network = vm_lookup_network(&call->state, &found->addr);
 	if (network != nullptr) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/scope.h"
+#include "common/model/value_text.h"
 #include "common/io/rpc/status_report.h"
 #include "common/model/node_state.h"
 #include "manager/clients/api/base/page.h"
@@ -41,7 +42,7 @@ int node_fetch(struct api_call *call, const json_t *args, enum object_kind kind,
 	TRY(node_read_key(call, args, kind, ret_key));
 	const struct identity who = object_tag_identity(ret_key);
 	const struct ip_addr id = identity_id(&who);
-	const struct query node = query_name(kind, QUERY_KEY, ret_key->name, 0);
+	const struct query node = query_name(kind, QUERY_KEY, ret_key->name, kind == OBJECT_HOST ? WITH_PREFIXES : 0);
 	if (kind == OBJECT_MUX)
 		return api_query(call, node);
 	TRY(api_query(call, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0)));
@@ -75,12 +76,23 @@ static void put_added_prefixes(json_t *result, const struct node_info *node)
 		                    object_json_of_prefixes(node->added_prefixes, node->n_added_prefixes));
 }
 
+// Returns the usage of the prefixes that the last query has brought, or nullptr if there are none.
+static json_t *make_prefix_usage(const struct query_page *page)
+{
+	json_t *list = page->n_prefixes > 0 ? json_array() : nullptr;
+	for (const struct prefix_usage *u = page->prefixes; u < page->prefixes + page->n_prefixes; u++)
+		json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "prefix", IP_PREFIX_TEXT(&u->prefix), "used",
+		                                      (json_int_t)u->n_used, "free", (json_int_t)(u->n_addrs - u->n_used)));
+	return list;
+}
+
 static int show_node(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
 {
 	const enum node_counters counters = read_counters(args, NODE_COUNTERS_OWN);
 	struct nodes_request which = { .role = role_of(kind), .vip_page = counters != NODE_COUNTERS_ALL };
 	struct object_key key;
 	TRY(node_fetch(call, args, kind, &key));
+	json_auto_t *usage = make_prefix_usage(client_last_page(call->client));
 	if (kind == OBJECT_HOST && call->state.hosts.n == 0) // a tenant sees only the marks
 		TRY(api_query_more(call, query_name(OBJECT_HOST_GONE, QUERY_KEY, key.name, 0)));
 	memcpy(which.name, key.name, sizeof which.name);
@@ -91,6 +103,8 @@ static int show_node(struct api_call *call, const json_t *args, enum object_kind
 	*ret_result = node_json_make(&call->state, &call->nodes.items[0], counters);
 	put_grant(*ret_result, &call->state, &key);
 	put_added_prefixes(*ret_result, store_lookup(&call->state, &key));
+	if (usage != nullptr)
+		json_object_set(*ret_result, "prefix_usage", usage);
 	return 0;
 }
 

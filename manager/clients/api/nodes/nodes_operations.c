@@ -49,6 +49,8 @@ static const struct shape shapes[] = {
 	  "flows: integer, flow_capacity: integer, rx_packets: integer (From the uplink), "
 	  "vm_packets: integer (From and to its VMs), handed_over_packets: integer}",
 	  "A thread of an agent, and its load." },
+	{ "PrefixUsage", "{prefix: string, used: integer, free: integer}",
+	  "How full a prefix is from which a host's plain VMs get their addresses." },
 	{ "DrainState", "'draining'|'drained'|'evacuated'|null",
 	  "The state of a host's or server's drain. It is `draining` while connections are left." },
 	{ "Host",
@@ -56,6 +58,7 @@ static const struct shape shapes[] = {
 	  "muxes: {reaching: integer, small_packets_only: integer, not_reaching: integer}, gone: HostGone|null, "
 	  "outside?: HostOutside|null, drain: DrainState, grant?: HostGrant (Not in lists), "
 	  "added_prefixes?: [string] (For its VMs, beside those of its configuration. Not in lists), "
+	  "prefix_usage?: [PrefixUsage] (Of the first 8 prefixes. Not in lists), "
 	  "workers?: [HostWorker] (With the counters, if it has several), bgp?: [MuxSession]}",
 	  "A host with its agent." },
 	{ "NodeChange", "{...Change, warnings?: [string]}", "The result of changing a mux or host." },

@@ -33,6 +33,8 @@ struct status_facts {
 	struct addr_list suspects; // borrowed: a set with all VIPs against which the muxes or `failing` say something
 	const struct store *networks; // those in trouble, with the VMs that they depend on; may be NULL
 	uint32_t silent_resolvers; // as in struct query_page, by the settings of that store
+	uint32_t n_full_prefixes;
+	struct prefix_usage full_prefixes[QUERY_PREFIXES_MAX]; // those that are nearly full
 	const struct certificate *own; // of the requester; NULL: not looked at
 	bool is_partial; // a tenant or a placer sees only its part of the traffic, and no settings
 	uint64_t now_ms; // since 1970

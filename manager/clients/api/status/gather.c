@@ -198,7 +198,9 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 		memset(&nodes.arrivals_of, 0xff, sizeof nodes.arrivals_of);
 	TRY(extent == GATHER_ALL ? get_all_vips(call, facts) : get_worst_vips(call, facts));
 	TRY(api_query_more(call, query_all(OBJECT_HOST_GONE, 0)));
-	TRY(api_query_more(call, query_all(OBJECT_POOL, 0)));
+	TRY(api_query_more(call, query_all(OBJECT_POOL, WITH_PREFIXES)));
+	facts->n_full_prefixes = client_last_page(call->client)->n_prefixes;
+	memcpy(facts->full_prefixes, client_last_page(call->client)->prefixes, sizeof facts->full_prefixes);
 	facts->nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
 	TRY(client_list_nodes(call->client, &nodes, &call->nodes, &call->err));
 	facts->nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);

@@ -1,29 +1,31 @@
 #include "manager/clients/cli/addresses/vm_commands.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/page_walk.h"
 #include "manager/clients/cli/shell/typed_names.h"
 #include "manager/clients/cli/addresses/agent_socket.h"
+#include "manager/clients/cli/addresses/dip_view.h"
 #include "manager/clients/cli/addresses/node_call.h"
+#include "manager/clients/cli/addresses/vm_sync_command.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/shell/shared_rows.h"
-
-enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 1000, READY_MS = 10000 };
 
 static const struct step {
 	const char *command;
 	const char *vm; // where the command line has the VM's name
 	const char *operation;
 	const char *member_operation; // with --network
+	const char *vm_operation; // with neither that nor --dip
 	const char *what;
 } steps[] = {
-	[MOVE_NONE] = { "host attach", "--name", "attachment.put", "member.put", "attached on" },
-	[MOVE_PREPARE] = { "host attach", "--name", "move.prepare", "member.prepare", "expected on" },
-	[MOVE_START] = { "vm start", "VM", "attachment.put", "member.put", "attached on" },
-	[MOVE_STOP] = { "vm stop", "VM", "attachment.delete", "member.stop", "stopped on" },
+	[MOVE_NONE] = { "host attach", "--name", "attachment.put", "member.put", "vm.put", "attached on" },
+	[MOVE_PREPARE] = { "host attach", "--name", "move.prepare", "member.prepare", "vm.prepare", "expected on" },
+	[MOVE_START] = { "vm start", "VM", "attachment.put", "member.put", "vm.put", "attached on" },
+	[MOVE_STOP] = { "vm stop", "VM", "attachment.delete", "member.stop", "vm.stop", "stopped on" },
 };
 
 // ---- arguments ----
@@ -65,8 +67,8 @@ static enum status check_address_options(const struct options *o, enum move_step
 {
 	const bool is_member = options_has(o, "--network");
 	const char *problem = nullptr;
-	if (!options_has_any(o, "--dip", "--network"))
-		problem = "--dip ADDRESS is missing; give it, or --network NAME";
+	if (!options_has_any(o, "--dip", "--network") && options_has(o, "--via"))
+		problem = "--via needs --dip";
 	else if (is_member && options_has(o, "--dip"))
 		problem = "--dip cannot be combined with --network; --address chooses an address of the network";
 	else if (!is_member && options_has(o, "--address"))
@@ -176,8 +178,7 @@ static int ask_ready(struct cli *cli, const json_t *args, uint64_t version, stru
 static enum status wait_until_ready(struct cli *cli, const json_t *args, uint64_t version)
 {
 	struct error err = {};
-	const uint32_t wait_ms = cli->options->wait_ms;
-	struct polling polling = polling_begin(FIRST_PAUSE_MS, LAST_PAUSE_MS, wait_ms != 0 ? wait_ms : READY_MS);
+	struct polling polling = move_polling_begin(cli->options);
 	while (ask_ready(cli, args, version, &err) != 0)
 		if (!polling_pause(&polling)) {
 			cli_complain(
@@ -213,9 +214,10 @@ static enum status send_step(struct cli *cli, enum move_step step, json_t *args,
 		api_bad_request(&call);
 		return cli_report_argument(cli, &call.err);
 	}
-	const bool is_member = options_has(cli->options, "--network");
+	const char *plain = options_has(cli->options, "--dip") ? steps[step].operation : steps[step].vm_operation;
 	if (socket == nullptr)
-		return cli_perform(cli, is_member ? steps[step].member_operation : steps[step].operation, ret_result);
+		return cli_perform(cli, options_has(cli->options, "--network") ? steps[step].member_operation : plain,
+		                   ret_result);
 	return call.err.code != 0 ? report_agent_failure(cli, &call.err) : status;
 }
 
@@ -240,10 +242,13 @@ static enum status take_step(struct cli *cli, enum move_step step, const char *h
 		return status;
 	const uint64_t version = json_get_number(result, "version");
 	const char *address = json_string_value(json_array_get(json_object_get(result, "addresses"), 0));
-	if (address != nullptr) // for the wait: all addresses of an interface become ready together
+	// For the wait: all addresses of an interface become ready together.
+	if (address != nullptr && json_given(args, "network") != nullptr)
 		json_object_set_new(
 			args, "dip",
 			json_sprintf("%s%%%s@%s", address, json_get_text(args, "network"), json_get_text(args, "tenant")));
+	else if (address != nullptr)
+		json_object_set_new(args, "dip", json_string(address));
 	status = report_attachment(cli, steps[step].what, result);
 	if (status == STATUS_DONE && step == MOVE_PREPARE && options_has(cli->options, "--wait"))
 		status = wait_until_ready(cli, args, version);
@@ -271,11 +276,40 @@ static enum status start_vm(struct cli *cli, const char *vm)
 	return take_step(cli, MOVE_START, cli->options->operands[3], vm);
 }
 
+// Runs an operation on all addresses of a VM.
+static enum status change_whole_vm(struct cli *cli, const char *operation, const char *what)
+{
+	json_t *result = nullptr;
+	const enum status status = cli_perform(cli, operation, &result);
+	if (result == nullptr)
+		return status;
+	change_report_name_state(cli, what, result);
+	const json_t *dips = json_object_get(result, "dips");
+	if (!cli->options->is_json) {
+		printf("vm %s %s on host %s", json_get_text(result, "vm"), what, json_get_text(result, "host"));
+		for (size_t i = 0; i < json_array_size(dips); i++)
+			printf(" %s %s", i == 0 ? "with" : "and", member_name_of(json_string_value(json_array_get(dips, i))));
+		printf(" (version %" PRIu64 ")\n", json_get_number(result, "version"));
+	}
+	return change_report_end(cli, result);
+}
+
 static enum status stop_vm(struct cli *cli, const char *vm)
 {
-	if (lacks_socket(cli->options, "--free"))
+	const struct options *o = cli->options;
+	if (lacks_socket(o, "--free"))
 		return STATUS_USAGE;
-	return take_step(cli, MOVE_STOP, cli->options->operands[3], vm);
+	if (options_has_any(o, "--dip", "--network", "--agent-socket"))
+		return take_step(cli, MOVE_STOP, o->operands[3], vm);
+	if (check_address_options(o, MOVE_STOP) != STATUS_DONE || put_host(o, o->operands[3], cli->args) != STATUS_DONE)
+		return STATUS_USAGE;
+	json_object_set_new(cli->args, "vm", cli_word(vm));
+	return change_whole_vm(cli, steps[MOVE_STOP].vm_operation, "stopped");
+}
+
+static enum status delete_vm(struct cli *cli, const char *vm)
+{
+	return change_whole_vm(cli, "vm.delete", "deleted");
 }
 
 enum status detach_vm(struct cli *cli, const char *host)
@@ -367,14 +401,33 @@ static enum status list_vms(struct cli *cli, const char *operand)
 	return STATUS_DONE;
 }
 
+static void print_vm(const json_t *vm)
+{
+	static const char *const fields[] = { "vm", "tenant", "host", "state", "orchestrator", "id" };
+	for (size_t i = 0; i < countof(fields); i++)
+		if (json_given(vm, fields[i]) != nullptr)
+			printf("%-13s %s\n", fields[i], json_get_text(vm, fields[i]));
+	putchar('\n');
+	struct table *t = table_create("@DIP ?@VIA HOST INTERFACE MAC STATE ?GROUPS ?FIREWALL VIPS ~HEALTH=health_text");
+	json_auto_t *addresses = json_deep_copy(json_object_get(vm, "addresses"));
+	for (size_t i = 0; i < json_array_size(addresses); i++)
+		dip_view_add_row(t, json_array_get(addresses, i));
+	table_print(t, stdout);
+	table_destroy(t);
+}
+
 // clang-format off
+#define OPERAND_ANY_VM OPERAND("VM", VALUE_PLACE, .argument = "vm", .completion = OFFER_VM)
+
 const struct command vm_commands[] = {
 	{ "vm", "list", READS, TOPIC_VMS, "list the VMs with their tenants, hosts, addresses and states", "vm list",
 	  .run = list_vms,
 	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's VMs"),
 	          OPTION("--host", "HOST", VALUE_HOST, "only the VMs on this host")) },
+	{ "vm", "show", READS, TOPIC_VMS, "show a VM with all its addresses", "vm show vm1-1", .operation = "vm.show",
+	  .print = print_vm, OPERANDS(OPERAND_ANY_VM) },
 	{ "vm", "start", CHANGES, TOPIC_VMS,
-	  "attach a starting VM on any host, by --dip or --network. Omitted options keep their values",
+	  "attach a starting VM on any host. A new one gets a free address. Omitted options keep their values",
 	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", .operation = "attachment.put", .run = start_vm,
 	  OPERANDS(OPERAND("VM", VALUE_NEW_VM), OPERAND_VM_HOST),
 	  OPTIONS(OPTION_DIP, OPTION_INTERFACE, OPTION_MAC, OPTION_AGENT_SOCKET, OPTION_WAIT,
@@ -394,10 +447,18 @@ const struct command vm_commands[] = {
 	          OPTION_MEMBER_ADDRESS,
 	          FLAG("--free", "with --agent-socket: also free the address, if it still belongs to this VM on this host"),
 	          OPTION_NETWORK, OPTION_DRY_RUN) },
+	{ "vm", "delete", CHANGES, TOPIC_VMS, "free all addresses of a VM, with their security groups and leases",
+	  "vm delete vm1-1", .operation = "vm.delete", .run = delete_vm, OPERANDS(OPERAND_ANY_VM),
+	  OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "vm", "sync", CHANGES, TOPIC_VMS, "tell the local agent which VMs an orchestrator has on this host",
+	  "vm sync -f vms.json --agent-socket /run/ananta/agent.sock", .run = sync_vms,
+	  OPTIONS(OPTION_FILE,
+	          OPTION("--agent-socket", "PATH", VALUE_TEXT, "the local agent's socket", .presence = REQUIRED),
+	          OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until the paths of incoming VMs are tested")) },
 	{ "vm", "move", CHANGES, TOPIC_VMS,
 	  "move the attached DIPs of a powered-off VM to another host, with their leases, security groups and endpoints",
 	  "vm move vm1-1 host2 --interface vnet3", .operation = "move.cold", .run = move_vm,
-	  OPERANDS(OPERAND("VM", VALUE_PLACE, .argument = "vm", .completion = OFFER_VM),
+	  OPERANDS(OPERAND_ANY_VM,
 	           OPERAND("HOST", VALUE_HOST, .argument = "host", .may_be_no_name = true)),
 	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_DIP, "identify the VM's interface by this DIP",
 	                 .completion = OFFER_DIP),

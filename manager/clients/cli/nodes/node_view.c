@@ -160,6 +160,20 @@ static void print_counters(json_t *counters)
 	table_destroy(t);
 }
 
+static void print_prefix_usage(const json_t *list)
+{
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const json_t *usage = json_array_get(list, i);
+		const uint64_t n_free = json_get_number(usage, "free");
+		printf("vms      %s: %" PRIu64 " addresses used, ", json_get_text(usage, "prefix"),
+		       json_get_number(usage, "used"));
+		if (n_free > UINT32_MAX)
+			puts("billions free");
+		else
+			printf("%" PRIu64 " free\n", n_free);
+	}
+}
+
 void node_view_print(const json_t *node)
 {
 	char text[ADDRESSES_BYTES];
@@ -178,6 +192,7 @@ void node_view_print(const json_t *node)
 		printf("reach    %s\n", json_get_text(node, "reach_text"));
 	print_outside(json_given(node, "outside"));
 	print_each(json_object_get(node, "added_prefixes"), "prefix   ", " (added)\n");
+	print_prefix_usage(json_object_get(node, "prefix_usage"));
 	if (!has_answered(node))
 		return;
 	printf("version  %" PRIu64 "\n", json_get_number(node, "version"));

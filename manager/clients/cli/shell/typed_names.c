@@ -353,7 +353,7 @@ static enum status resolve_running_vm(struct resolution *r)
 	if (dip != nullptr && cli_parse_addr("--dip", dip, &r->context.peer) != STATUS_DONE)
 		return STATUS_USAGE;
 	const enum status status = look_up_name(r, NAME_INTERFACE, *r->text, &found);
-	if (status != STATUS_DONE)
+	if (status != STATUS_DONE || ip_addr_is_unspecified(&found.addr)) // then the name stands for several addresses
 		return status;
 	if (dip == nullptr && found.name.network[0] != '\0')
 		return spread_vm_name(r, &found.name);

@@ -164,7 +164,7 @@ START_TEST(a_member_starts_stops_and_moves_by_its_name)
 	begin();
 	RUN(CREATE " && " CREATE, 0, "network prod created", "network prod unchanged");
 	RUN(CREATE ",10.0.1.0/24", 1, "prod@shop exists with another configuration");
-	RUN("ctl vm start a host1 --interface a", 2, "--dip ADDRESS is missing; give it, or --network");
+	RUN("ctl vm start a host1 --interface a", 1, "has no prefix of its own; name the VM's address or network");
 	RUN("ctl vm start a host1 --interface a --network prod --dip 10.0.0.5", 2, "--dip cannot be combined");
 	RUN("ctl vm start a host1 --interface a --dip 10.1.1.11 --address 10.0.0.5", 2, "--address needs --network");
 	RUN("ctl vm start a host1 --interface a --network prod --dns 192.0.2.53", 2, "cannot be combined with --network");

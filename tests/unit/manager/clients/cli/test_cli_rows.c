@@ -327,6 +327,7 @@ static const char *const changes[] = {
 	"vm start new host1 --dip 10.1.1.14 --interface new",
 	"vm stop vm1-2 host1 --dip 10.1.1.12",
 	"vm move vm1-2 host3 --interface vm2",
+	"vm delete vm1-2",
 	"network create test --tenant shop --subnet 10.1.0.0/24",
 	"network apply -f test.json",
 	"network set prod subnets+=10.0.1.0/24",

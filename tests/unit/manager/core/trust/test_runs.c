@@ -169,6 +169,48 @@ START_TEST(a_stop_calls_off_completes_or_takes_back_a_move)
 }
 END_TEST
 
+START_TEST(a_stop_on_the_new_host_keeps_the_address_there_unless_the_vm_may_have_gone_back)
+{
+	static const struct {
+		bool may_return;
+		bool is_old_host_lost;
+		const char *place;
+	} rows[] = { { false, false, "host2 stopped host1" },
+		         { true, false, "host1 if1 " },
+		         { true, true, "host2 stopped host1" } };
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct change end = step_of(MOVE_STOP, DIP, "web", "host2", "");
+		end.dip.move.may_return = rows[i].may_return;
+		begin("schema 17");
+		ALLOWED(put(HOST2, step_of(MOVE_PREPARE, DIP, "web", "host2", "if2")));
+		ALLOWED(put(HOST2, step_of(MOVE_SWITCH, DIP, "web", "host2", "")));
+		if (rows[i].is_old_host_lost)
+			ALLOWED(say("", "gone host1 silence=1"));
+		ALLOWED(put(HOST2, end));
+		assert_place(rows[i].place);
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
+START_TEST(a_host_runs_any_vm_only_by_the_setting_and_unless_its_grant_lists_tenants)
+{
+	begin("schema 17");
+	struct change all = { .key.kind = OBJECT_SETTINGS, .settings = state.store.settings };
+	all.settings.host_tenants = HOST_TENANTS_ALL;
+	ALLOWED(stop(HOST1, "web"));
+	ALLOWED(put(OPERATOR, grant_of(HOST2, NULL, "10.1.2.0/24", NULL, 0)));
+	DENIED(start(HOST2, "web", "if2"), "is not in the prefixes");
+	ALLOWED(put(OPERATOR, all));
+	DENIED(put(HOST2, step_of(MOVE_START, OTHER, "new", "host2", "if3")), "is not in the prefixes");
+	ALLOWED(put(OPERATOR, grant_of(HOST2, "bank", "10.1.0.0/16", NULL, 0)));
+	DENIED(start(HOST2, "web", "if2"), "is not granted");
+	ALLOWED(put(OPERATOR, grant_of(HOST2, NULL, "10.1.2.0/24", NULL, 0)));
+	ALLOWED(start(HOST2, "web", "if2"));
+	cluster_state_fini(&state);
+}
+END_TEST
+
 static void restart_with(const char *groups)
 {
 	struct state_command command = { 0 };
@@ -346,6 +388,8 @@ SUITE_MAIN("runs", a_stop_frees_only_the_address_of_that_vm_on_that_host,
            a_vm_keeps_its_address_whatever_other_vms_do, a_vm_starts_elsewhere_only_when_it_cannot_be_running,
            a_stale_attachment_yields_its_interface_and_keeps_its_address,
            a_stop_calls_off_completes_or_takes_back_a_move,
+           a_stop_on_the_new_host_keeps_the_address_there_unless_the_vm_may_have_gone_back,
+           a_host_runs_any_vm_only_by_the_setting_and_unless_its_grant_lists_tenants,
            the_policy_of_a_start_replaces_a_later_one_only_when_it_has_changed,
            a_start_that_clears_omitted_options_removes_only_those_that_the_last_one_named,
            a_later_address_ranks_behind_the_first_through_stops,

@@ -225,6 +225,11 @@ static const struct step story[] = {
 	{ "member.put", .args = MEMBER "'host':'host1','interface':'app'}" },
 	{ "member.prepare", .args = MEMBER "'host':'host2','interface':'app'}" },
 	{ "member.stop", .args = MEMBER "'host':'host2'}" },
+	{ "host.prefixes", .args = "{'name':'host1','add':'10.8.0.0/24'}" },
+	{ "vm.put", .args = "{'vm':'plain','host':'host1','interface':'plain'}" },
+	{ "vm.prepare", .args = "{'vm':'plain','host':'host2','interface':'plain'}" },
+	{ "vm.stop", .args = "{'vm':'plain','host':'host2'}" },
+	{ "vm.delete", .args = "{'vm':'plain'}" },
 };
 #define N_STEPS (sizeof story / sizeof *story)
 

@@ -93,6 +93,7 @@ static const char *const story[] = {
 	"vip give 203.0.113.50 vm2",
 	"vip take 203.0.113.50",
 	"vm move vm2 host2 --interface vm2",
+	"vm delete vm2",
 	"vm stop vm1 host1 --dip 10.1.1.11",
 	"host detach host1 --dip 10.1.1.11",
 	"group apply -f db.yaml",
@@ -120,6 +121,7 @@ static const char *const of_absent_objects[] = {
 // These change the machine, its files or the managers themselves, make a new secret each time, or need agents.
 static const char *const not_tried[] = {
 	"connection close",
+	"vm sync",
 	"init",
 	"join",
 	"rejoin",
