@@ -25,6 +25,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/placement.c
   core/config/port_guard.c
   core/config/route_table.c
+  core/config/vm_plan.c
   core/counters.c
   core/direct_vips.c
   core/duplicates.c
@@ -211,6 +212,7 @@ ananta_library(agent_io SOURCES
   io/snat/snat_control.c
   io/health/traffic_control.c
   io/vm_runs.c
+  io/vm_sync.c
   io/walls_status.c
   DEPENDS agent_core bgp bpf_loader io wire)
 include(probes.cmake)

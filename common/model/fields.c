@@ -464,6 +464,9 @@ static const struct field_word spreads[] = {
 static const struct field_word restarts[] = {
 	{ "default", RESTART_DEFAULT }, { "on", RESTART_ON }, { "off", RESTART_OFF }, { nullptr, 0 }
 };
+static const struct field_word host_tenants[] = { { "granted", HOST_TENANTS_GRANTED },
+	                                              { "all", HOST_TENANTS_ALL },
+	                                              { nullptr, 0 } };
 static const struct field_word summaries[] = {
 	{ "default", SUMMARIES_DEFAULT }, { "on", SUMMARIES_ON }, { "off", SUMMARIES_OFF }, { nullptr, 0 }
 };
@@ -601,6 +604,9 @@ static const struct field settings_fields[] = {
 	  .is_alternative = true,
 	  .text = "`on`: a host's routes [survive its restarts](../guides/vm-routes.md#restarts), so it prepends its AS. A "
 	          "host's own `bgp.restart_s` overrides this" },
+	{ "tenants", .type = FIELD_WORD, AT(cluster_settings, host_tenants), .words = host_tenants, .group = "hosts",
+	  .example = "\"all\"", .feature = FEATURE_HOST_TENANTS, .otherwise = "`granted`", .is_alternative = true,
+	  .text = "`all`: a host whose [grant](../guides/security.md#ownership) lists no tenants may run any VM" },
 	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, network_prefixes), .most = LIMIT_NETWORK_PREFIXES,
 	  .unit = "prefix", .record = &prefix_record, .group = "networks", .example = "[\"198.18.0.0/15\"]",
 	  .otherwise = "none",

@@ -18,6 +18,7 @@
 #include "common/model/objects/host_path.h"
 #include "common/model/objects/query.h"
 #include "common/model/objects/vip_edit.h"
+#include "common/model/objects/vm_list.h"
 #include "common/model/bgp_session.h"
 #include "common/model/lineage.h"
 #include "common/model/objects/live_report.h"
@@ -104,6 +105,8 @@ enum message_type {
 	MESSAGE_CONNECTIONS_REPLY,
 	MESSAGE_OWNER_REPORTS, // agent to leader: where backends have moved flows; not answered
 	MESSAGE_CLOSE_REQUEST, // to the leader; answered by a CONNECTIONS_REPLY
+	MESSAGE_VM_LIST_REQUEST, // only at an agent's socket
+	MESSAGE_VM_LIST_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -491,6 +494,7 @@ struct message {
 		struct leases_reply leases;
 		struct health_report health;
 		struct owner_reports owner_reports;
+		struct vm_list vm_list;
 		uint64_t after_seq; // EVENTS_REQUEST: events after this one; 0: all that are kept
 		struct {
 			struct event_list events; // EVENTS_REPLY

@@ -16,6 +16,8 @@ MAY_BE_NULL = {
     "attachment.put": f"mac take_interface via dns gateway {POLICY}",
     "member.put": "mac take_interface address groups firewall egress_pps egress_bps",
     "member.prepare": "mac take_interface address",
+    "vm.put": f"mac take_interface dns gateway {POLICY}",
+    "vm.prepare": "mac take_interface",
     "move.cold": "dip network",
     "move.prepare": "mac take_interface",
     "host.set": "addresses outside outside_ports prefixes tenants max_dips",

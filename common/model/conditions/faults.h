@@ -224,6 +224,11 @@
 	  "find the busiest VIPs, give the mux more workers, or add muxes") \
 	FINDING(VIP_AWAY, "vip-away", WARN, VIPS, "when the flood is over: `anantactl vip restore`") \
 	FINDING(POOL_FULL, "pool-full", WARN, VIPS, "add addresses with `anantactl pool set`, or delete VIPs") \
+	FINDING(PREFIX_FULL, "prefix-nearly-full", WARN, HOSTS, \
+	  "add a prefix with `anantactl host prefix add`, or free the addresses of old VMs with `anantactl vm delete`") \
+	TROUBLE(VM_NOT_ATTACHED, "vm-not-attached", WARN, HOSTS, \
+	  "correct the VM's definition in its orchestrator, or remove the cause of the refusal", "host", \
+	  "a VM of [an orchestrator's list](vm-list.md) cannot be attached as it is listed") \
 	FINDING(SEGMENT_PARTED, "segment-parted", WARN, MUXES, \
 	  "let UDP port 7405 pass between the muxes, and check the switch for port isolation") \
 	TROUBLE(INTERFACE_UNUSABLE, "interface-unusable", WARN, OTHERS, \

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "manager/core/queries/host_vms.h"
 #include "manager/io/peers/requests.h"
 
 static int refuse(const struct identity *who, bool has_token, unsigned allowed, struct error *err)
@@ -144,6 +145,8 @@ int permissions_check(const struct identity *who, const struct message *m, const
 {
 	const bool has_token = m->bearer.secret[0] != '\0';
 	unsigned allowed = message_rules_of(m->type)->roles;
+	if (m->type == MESSAGE_STATE_REQUEST && !has_token && host_vms_is_own_query(who, &m->state_request.query))
+		return 0;
 	if ((allowed & TO(who->role)) == 0)
 		return refuse(who, has_token, allowed, err);
 	if (has_token && !is_for_tokens(m))

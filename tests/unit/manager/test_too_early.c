@@ -159,6 +159,20 @@ START_TEST(a_third_priority_and_a_second_instance_wait_for_all_programs)
 }
 END_TEST
 
+START_TEST(a_vm_without_an_address_and_hosts_for_all_tenants_wait_for_all_managers)
+{
+	begin();
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	CHECK_RUN("ctl host set host1 --prefixes 10.1.1.0/24", 0, "host1");
+	CHECK_RUN("ctl vm start web host1 --interface vm1", 1, "knows schema 16, not 17");
+	CHECK_RUN("ctl settings set hosts.tenants=all", 1, "knows schema 16, not 17");
+	upgrade_manager();
+	CHECK_RUN("ctl vm start web host1 --interface vm1", 0, "with 10.1.1.2");
+	ck_assert_uint_eq(schema_now(), SCHEMA_VM_LISTS);
+	end();
+}
+END_TEST
+
 START_TEST(a_connection_limit_waits_for_all_programs)
 {
 	begin();
@@ -230,4 +244,5 @@ SUITE_MAIN("too early", vms_are_closed_only_from_finalize_on_and_once_all_nodes_
            a_new_setting_raises_the_schema_once_all_programs_know_it, a_rule_of_the_operator_waits_for_all_nodes,
            a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing,
            a_third_priority_and_a_second_instance_wait_for_all_programs, a_connection_limit_waits_for_all_programs,
+           a_vm_without_an_address_and_hosts_for_all_tenants_wait_for_all_managers,
            finalize_waits_for_a_mux_that_would_miss_an_inherited_value)

@@ -11,6 +11,7 @@
 #include "common/model/event_object.h"
 #include "common/model/value_text.h"
 #include "manager/clients/api/status/evaluate.h"
+#include "manager/clients/api/status/prefix_findings.h"
 
 const char *finding_name_of(const struct finding *f, const char *kind)
 {
@@ -159,6 +160,7 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 	}
 	if (facts->networks != nullptr)
 		TRY(evaluate_networks(facts, &f));
+	TRY(evaluate_prefix_usage(facts, &f));
 	TRY(evaluate_clocks(facts, &f));
 	if (facts->state != nullptr) {
 		TRY(evaluate_isolation(facts, &f));
