@@ -205,6 +205,7 @@ ananta_library(agent_io SOURCES
   io/direct_control.c
   io/flows/flow_transfer.c
   io/link_watch.c
+  io/local_command.c
   io/local_socket.c
   io/mac_learner.c
   io/move_control.c

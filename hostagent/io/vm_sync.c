@@ -180,7 +180,7 @@ static const char *name_step(const struct dip_move *move)
 static void take_answer(struct vm_sync *s, int code, enum listed_result result, const char *text)
 {
 	struct vm_step *step = &s->plan.steps[s->next];
-	if (result == LISTED_CHANGED || (result == LISTED_REFUSED && step->vm_idx == VM_PLAN_UNLISTED))
+	if (result == LISTED_CHANGED || (result == LISTED_REFUSED && step->vm_idx == VM_PLAN_OMITTED))
 		log_info(code == 0 ? "vm-synced" : "vm-not-synced", "orchestrator=%s vm=%s step=%s",
 		         current_list(s)->orchestrator, step->dip.vm, name_step(&step->dip.move));
 	s->next += !vm_step_take_answer(step, current_list(s), code, result, text);

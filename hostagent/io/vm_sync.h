@@ -6,9 +6,9 @@
 // Threads: the control thread.
 #pragma once
 
-#include "hostagent/io/local_socket.h"
+#include "hostagent/io/local_command.h"
 
-#define VM_SYNC_QUEUE_MAX LOCAL_CONNS_MAX
+#define VM_SYNC_QUEUE_MAX 64
 #define VM_SYNC_TROUBLES_MAX 16 // the host's other troubles need room, too
 
 struct vm_sync;

@@ -200,7 +200,7 @@ static int add_step(struct planner *p, const struct listed_vm *vm, struct vm_ste
 	struct vm_step *steps = memory_grow(plan->steps, plan->n, &plan->capacity, sizeof *steps);
 	if (steps == nullptr)
 		return ERR_NO_MEMORY;
-	step.vm_idx = vm != nullptr ? (uint32_t)(vm - p->list->vms) : VM_PLAN_UNLISTED;
+	step.vm_idx = vm != nullptr ? (uint32_t)(vm - p->list->vms) : VM_PLAN_OMITTED;
 	text_copy(step.dip.host, sizeof step.dip.host, p->facts->host);
 	plan->steps = steps;
 	steps[plan->n++] = step;
@@ -445,7 +445,7 @@ bool vm_step_take_answer(struct vm_step *step, struct vm_list *list, int code, e
 		step->dip.move.step = MOVE_START;
 		return true;
 	}
-	struct listed_vm *vm = step->vm_idx != VM_PLAN_UNLISTED ? &list->vms[step->vm_idx] : nullptr;
+	struct listed_vm *vm = step->vm_idx != VM_PLAN_OMITTED ? &list->vms[step->vm_idx] : nullptr;
 	if (vm == nullptr || result < vm->result || (result == vm->result && vm->text[0] != '\0'))
 		return false;
 	if (text[0] != '\0')

@@ -13,7 +13,7 @@
 #include "common/model/objects/store.h"
 #include "common/model/objects/vm_list.h"
 
-#define VM_PLAN_UNLISTED UINT32_MAX
+#define VM_PLAN_OMITTED UINT32_MAX
 
 struct vm_facts {
 	const char *host;
@@ -23,7 +23,7 @@ struct vm_facts {
 };
 
 struct vm_step {
-	uint32_t vm_idx; // in the list, or VM_PLAN_UNLISTED
+	uint32_t vm_idx; // in the list, or VM_PLAN_OMITTED
 	struct dip_info dip;
 	const struct dip_policy *policy; // of a start or a preparation; borrowed from the list. May be nullptr
 	bool needs_attached_vm; // skip it if an earlier step of its VM has not succeeded

@@ -235,7 +235,7 @@ int addresses_show(struct api_call *call, json_t *args, json_t **ret_result)
 	return code;
 }
 
-// A VM has the state of its first address that is not simply attached, and the host of one that runs.
+// A VM has the host and the state of its first address that is not stopped.
 int addresses_show_vm(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	SCOPED(addr_list_fini) struct addr_list dips = {};
@@ -244,14 +244,14 @@ int addresses_show_vm(struct api_call *call, json_t *args, json_t **ret_result)
 	TRY(client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err));
 	TRY(fetch_view(call, dips.items, dips.n, &view));
 	const struct dip_info *first = store_lookup_address(&call->state, dips.items);
-	const char *state = "attached";
+	const char *state = "stopped";
 	json_t *addresses = json_array();
 	for (uint32_t i = 0; i < dips.n; i++) {
 		const struct dip_info *dip = store_lookup_address(&call->state, &dips.items[i]);
 		json_t *row = address_json_make(&view, dip);
 		json_array_append_new(addresses, row);
 		first = first->is_stopped && !dip->is_stopped ? dip : first;
-		state = strcmp(state, "attached") == 0 ? json_get_text(row, "state") : state;
+		state = dip == first ? json_get_text(row, "state") : state;
 	}
 	const char *tenant = store_owner(&call->state, &first->dip);
 	const bool is_listed = vm_origin_is_set(&first->origin);

@@ -76,7 +76,7 @@ static const struct shape shapes[] = {
 	  "warnings?: [string]}",
 	  "The outcome of the start or move of a plain VM that names no address." },
 	{ "Vm",
-	  "{vm: string, tenant: string|null, host: string, state: string (That of its first address that is not attached), "
+	  "{vm: string, tenant: string|null, host: string, state: string (That of its first address that is not stopped), "
 	  "orchestrator: string|null (Whose list has attached it), id: string|null (Its identity there), "
 	  "addresses: [Address]}",
 	  "A VM with all its addresses." },

@@ -70,6 +70,7 @@ export function hostView(name) {
             ...nodeFacts(data),
             ["From muxes", localTimes(capital(data.reach_text))],
             ["Outside", data.outside?.addresses.join(", ")],
+            ["Prefixes", data.prefix_usage?.map(({ prefix, used, free }) => `${prefix}: ${count(used)} used, ${scaled(free)} free`).join("; ")],
           ])),
           events())),
     ]),
