@@ -954,7 +954,7 @@ RECORD_OF(update, "a update");
 
 ROWS(listed_nic) = {
 	{ BLOCK(dip, listed_nic, start), .is_required = true },
-	{ BLOCK(dip_policy, listed_nic, policy) },
+	{ BLOCK(dip_policy, listed_nic, policy), .is_required = true },
 };
 RECORD_OF(listed_nic, "a listed NIC");
 

@@ -137,7 +137,7 @@ static const struct field sharing_fields[] = {
 static const struct record sharing_record = { "a shared address", RECORD(sharing_fields) };
 
 static const struct field origin_fields[] = {
-	{ .type = FIELD_TEXT, AT(vm_origin, orchestrator) },
+	{ .type = FIELD_TEXT, AT(vm_origin, orchestrator), .is_required = true },
 	{ .type = FIELD_TEXT, AT(vm_origin, id) },
 	{ NUMBER(vm_origin, options_hash) },
 	{ NUMBER(vm_origin, defined_on) },
