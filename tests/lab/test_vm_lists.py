@@ -35,7 +35,7 @@ class VmLists(unittest.TestCase):
 
     def sync(self, *vms, host="host1", code=0, complete=True, text=None):
         text = text or json.dumps({"orchestrator": "test", "complete": complete, "vms": vms})
-        done = self.ctl(f"vm sync -f - --json --agent-socket {self.lab.directory}/{host}/agent.sock", stdin=text, check=False)
+        done = self.ctl(f"vm sync -f - -o json --agent-socket {self.lab.directory}/{host}/agent.sock", stdin=text, check=False)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return json.loads(done.stdout or "{}")
 

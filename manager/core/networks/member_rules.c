@@ -326,6 +326,14 @@ struct dip_info member_rules_any_nic(const struct dip_info *request)
 	return any;
 }
 
+// An orchestrator gives a name to one VM at a time. So its stopped VM on another host was renamed or deleted, and that
+// host may never report it.
+static bool has_lost_name(const struct dip_info *namesake, const struct dip_info *request)
+{
+	return namesake->is_stopped && strcmp(namesake->host, request->host) != 0 &&
+	       strcmp(namesake->origin.orchestrator, request->origin.orchestrator) == 0;
+}
+
 int member_rules_check_name(const struct network_facts *f, const struct network *network,
                             const struct dip_info *request, struct error *err)
 {
@@ -333,7 +341,11 @@ int member_rules_check_name(const struct network_facts *f, const struct network 
 	if (request->move.step != MOVE_START || member_rules_next_of_vm(f, network, &any, &(struct ip_addr){}) != nullptr)
 		return 0;
 	any.origin = (struct vm_origin){};
-	const struct dip_info *namesake = member_rules_next_of_vm(f, network, &any, &(struct ip_addr){});
+	struct ip_addr dip = {};
+	const struct dip_info *namesake;
+	do
+		namesake = member_rules_next_of_vm(f, network, &any, &dip);
+	while (namesake != nullptr && has_lost_name(namesake, request));
 	if (namesake == nullptr)
 		return 0;
 	return error_set(

@@ -182,7 +182,7 @@ static int read_vm(json_t *object, struct listed_vm *vm, struct error *err)
 	char tenant[NAME_BYTES] = "";
 	struct json_reader r;
 	json_reader_init(&r, object, "", err);
-	(void)json_reader_has(&r, "id");
+	(void)json_reader_value(&r, "id", true);
 	const char *state = read_text(&r, "state");
 	const struct field_word *word = state != nullptr ? field_word_parse(states, state) : nullptr;
 	if (word == nullptr)
