@@ -25,6 +25,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/placement.c
   core/config/port_guard.c
   core/config/route_table.c
+  core/config/vm_plan.c
   core/counters.c
   core/direct_vips.c
   core/duplicates.c
@@ -204,6 +205,7 @@ ananta_library(agent_io SOURCES
   io/direct_control.c
   io/flows/flow_transfer.c
   io/link_watch.c
+  io/local_command.c
   io/local_socket.c
   io/mac_learner.c
   io/move_control.c
@@ -211,6 +213,7 @@ ananta_library(agent_io SOURCES
   io/snat/snat_control.c
   io/health/traffic_control.c
   io/vm_runs.c
+  io/vm_sync.c
   io/walls_status.c
   DEPENDS agent_core bgp bpf_loader io wire)
 include(probes.cmake)
