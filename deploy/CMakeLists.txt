@@ -122,6 +122,8 @@ foreach(package ananta-mux ananta-agent)
   install(FILES systemd/sandbox.cil DESTINATION share/ananta/selinux RENAME ${package}.cil COMPONENT ${package})
 endforeach()
 
+include(orchestrators/packages.cmake)
+
 # lab/places.py relies on these paths.
 ananta_package(ananta-lab "Lab and demo of the Ananta load balancer: a data centre in network namespaces")
 install(DIRECTORY lab DESTINATION share/ananta COMPONENT ananta-lab PATTERN __pycache__ EXCLUDE REGEX "/lab/lab$" EXCLUDE)
