@@ -89,8 +89,8 @@ def one_word_each(repository: Repository) -> Iterator[str]:
         if not (page.is_guide or page.path == "README.md"):
             continue
         for number, text in page.paragraphs():
-            is_about_kubernetes = "kubernetes" in page.path or "Kubernetes" in text
-            if re.search(r"(?i)\bclusters?\b", text) and not is_about_kubernetes:
+            is_about_orchestrator = any(name.lower() in page.path or name in text for name in ("Kubernetes", "Incus", "Proxmox"))
+            if re.search(r"(?i)\bclusters?\b", text) and not is_about_orchestrator:
                 yield f'{page.path}:{number}: write "site", or say that the cluster is one of Kubernetes'
             if re.search(r"(?i)\bwhole VIPs?\b", text):
                 yield f'{page.path}:{number}: write "floating IP", not "whole VIP"'
