@@ -32,6 +32,7 @@ LINKS = Path("/sys/class/net")
 PORT_GROUP = 7400  # the link group of the guests' ports
 NAME = r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}"
 MAX_ITEMS = 32  # of a guest's NICs, or a NIC's groups or addresses
+MAX_LIST_BYTES = 900_000  # of JSON. The agent takes 1 MiB in its own encoding
 INTERVAL_S = 30  # between two lists if nothing happens
 PAUSE_S = 0.2  # between two lists at least
 MAX_RETRY_S = 5
@@ -186,6 +187,19 @@ class Answer:
     absent: list[str]  # the ids of guests that have addresses on this host, and were not listed
 
 
+def shorten(vms: list[Json]) -> list[Json]:
+    """Refuses the guests with the longest entries until the list fits, so that a tenant's many NICs and groups cannot stop the lists of a host."""
+    sizes = [len(json.dumps(vm)) for vm in vms]
+    excess, vms = sum(sizes) - MAX_LIST_BYTES, list(vms)
+    for i in sorted(range(len(vms)), key=lambda i: -sizes[i]):
+        if excess > 0 and "nics" in vms[i]:
+            vms[i] = {key: value for key, value in vms[i].items() if key != "nics"}
+            if vms[i]["state"] != "stopped":
+                vms[i]["problem"] = "this host's guests have too many NICs and groups"
+            excess -= sizes[i] - len(json.dumps(vms[i]))
+    return vms
+
+
 class Lister(abc.ABC):
     name: str
     wakes_on_links = False
@@ -228,7 +242,7 @@ class Lister(abc.ABC):
             yield
 
     def send(self, listing: Listing, *options: str) -> Answer:
-        request = json.dumps({"orchestrator": self.name, "complete": listing.is_complete, "vms": listing.vms})
+        request = json.dumps({"orchestrator": self.name, "complete": listing.is_complete, "vms": shorten(listing.vms)})
         done = subprocess.run(["anantactl", "vm", "sync", "-f", "-", "--agent-socket", AGENT_SOCKET, "--json", *options],
                               input=request, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=False)
         answer = json.loads(done.stdout or "{}")

@@ -103,7 +103,7 @@ class OnHypervisors(unittest.TestCase):
         eventually(lambda: self.assertRegex(self.first.anantactl("status", check=False).stdout, words) is None, f"status says {words}")
 
     def addresses(self, tenant):
-        return [f"{row['vm']} {row['dip']} {row['host']} {row['state']}" for row in self.first.ask("dip", "list", "--tenant", tenant)]
+        return ["{vm} {address}%{network} {host} {state}".format(**row) for row in self.first.ask("dip", "list") if row["tenant"] == tenant]
 
     def wait_for_addresses(self, tenant, *wanted):
         """Each is "VM ADDRESS%NETWORK HOST STATE"."""

@@ -40,6 +40,7 @@ class Cluster(OnHypervisors):
             self.as_admin(f"image import /root/web.tar --alias web --project {tenant}")
             page.run("incus launch", replace={"images:debian/13": f"web --target {host.name}"})
             self.wait_for_addresses(tenant, f"web1 10.0.0.2%prod {host.name} attached")
+            eventually(lambda: "inet 10.0.0.2/" in self.as_admin(f"exec web1 --project {tenant} -- ip address").stdout, "it has its address")
         page.run_until("incus config device add")
         self.vip, _ = self.check_two_tenants({"shop": "web1", "blog": "web1"})
         token = self.as_admin("config trust add alice --restricted --projects shop --quiet").stdout.strip()

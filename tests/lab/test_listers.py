@@ -60,6 +60,13 @@ class Incus(OnFiles):
                 self.assertEqual(nic.keys(), {"mac", "problem"}, (key, value))
                 self.assertRegex(nic["problem"], r"\A[ -~]{1,300}\Z")
 
+    def test_a_list_that_is_too_long_loses_its_longest_entries_first(self):
+        groups = ",".join(f"{n:063}" for n in range(32))
+        large = [instance(f"large{n}", "blog", {"user.ananta.groups": groups}) for n in range(500)]
+        vms = lister.shorten(self.list_guests(*large, instance()).vms)
+        self.assertLess(len(json.dumps(vms)), 1 << 20)
+        self.assertEqual(["problem" in vm for vm in (vms[0], vms[-1])], [True, False])
+
     def test_an_imported_uuid_takes_nothing_from_its_original(self):
         [alone] = self.list_guests(instance()).vms
         vms = self.list_guests(instance("copy", created_at="2028"), instance(project="blog", created_at="2026"), instance()).vms

@@ -32,6 +32,8 @@ class Cluster(OnHypervisors):
         page = self.build_site(PAGE, "ananta-proxmox")
         page.run("add-tenant")
         self.wait_for_vnet("blog")
+        page.run("pct create")
+        eventually(lambda: "lease of" in self.on(self.first, "cat /run/100.log").stdout, "the VM has booted")
         page.finish()
         self.vip, self.blog = self.check_two_tenants({"shop": "web1", "blog": "web2"})
 
