@@ -65,7 +65,7 @@ class Incus(OnFiles):
         large = [instance(f"large{n}", "blog", {"user.ananta.groups": groups}) for n in range(500)]
         vms = lister.shorten(self.list_guests(*large, instance()).vms)
         self.assertLess(len(json.dumps(vms)), 1 << 20)
-        self.assertEqual(["problem" in vm for vm in (vms[0], vms[-1])], [True, False])
+        self.assertEqual({vm["name"][:5] for vm in vms if "problem" in vm}, {"large"})
 
     def test_an_imported_uuid_takes_nothing_from_its_original(self):
         [alone] = self.list_guests(instance()).vms
