@@ -243,7 +243,7 @@ class Lister(abc.ABC):
 
     def send(self, listing: Listing, *options: str) -> Answer:
         request = json.dumps({"orchestrator": self.name, "complete": listing.is_complete, "vms": shorten(listing.vms)})
-        done = subprocess.run(["anantactl", "vm", "sync", "-f", "-", "--agent-socket", AGENT_SOCKET, "--json", *options],
+        done = subprocess.run(["anantactl", "vm", "sync", "-f", "-", "--agent-socket", AGENT_SOCKET, "-o", "json", *options],
                               input=request, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=False)
         answer = json.loads(done.stdout or "{}")
         errors = [f"{vm.get('name', vm['id'])}: {vm['error']}" for vm in answer.get("vms", []) if "error" in vm]
