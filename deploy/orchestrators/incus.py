@@ -168,7 +168,7 @@ def create_bridge() -> None:
     for member in [] if member_name() == "none" else query_all("cluster/members"):
         if bridge is None or member["server_name"] not in bridge["locations"]:
             lister.run_aloud(*create, "--target", member["server_name"])
-    lister.run_aloud(*create, "ipv4.address=none", "ipv6.address=none")
+    lister.run_aloud(*create, "ipv4.address=none", "ipv6.address=none", "dns.mode=none")  # with DNS, an instance could have only one NIC there
 
 
 if __name__ == "__main__":

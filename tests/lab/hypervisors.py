@@ -103,7 +103,8 @@ class OnHypervisors(unittest.TestCase):
         eventually(lambda: self.assertRegex(self.first.anantactl("status", check=False).stdout, words) is None, f"status says {words}")
 
     def addresses(self, tenant):
-        return ["{vm} {address}%{network} {host} {state}".format(**row) for row in self.first.ask("dip", "list") if row["tenant"] == tenant]
+        rows = [re.sub(r"\(by .*?\)", "", line).split() for line in self.first.anantactl("dip", "list").stdout.splitlines()]
+        return [f"{row[2]} {row[0].split('@')[0]} {row[1]} {row[5]}" for row in rows if row and row[0].endswith(f"@{tenant}")]
 
     def wait_for_addresses(self, tenant, *wanted):
         """Each is "VM ADDRESS%NETWORK HOST STATE"."""

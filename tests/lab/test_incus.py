@@ -36,10 +36,10 @@ class Cluster(OnHypervisors):
         incus_cluster.make_cluster(self.hosts)
         page = self.build_site(PAGE, "ananta-incus")
         page.run("add-tenant")
-        for tenant, host in (("shop", self.first), ("blog", self.second)):
+        for tenant in ("shop", "blog"):  # on one host, with the same name and address
             self.as_admin(f"image import /root/web.tar --alias web --project {tenant}")
-            page.run("incus launch", replace={"images:debian/13": f"web --target {host.name}"})
-            self.wait_for_addresses(tenant, f"web1 10.0.0.2%prod {host.name} attached")
+            page.run("incus launch", replace={"images:debian/13": "web --target server1"})
+            self.wait_for_addresses(tenant, "web1 10.0.0.2%prod server1 attached")
             eventually(lambda: "inet 10.0.0.2/" in self.as_admin(f"exec web1 --project {tenant} -- ip address").stdout, "it has its address")
         page.run_until("incus config device add")
         self.vip, _ = self.check_two_tenants({"shop": "web1", "blog": "web1"})
@@ -50,8 +50,8 @@ class Cluster(OnHypervisors):
 
     def check_added_nic(self, page):
         page.finish()
-        self.wait_for_addresses("shop", "web1 10.0.0.2%prod server1 attached", "web1 10.0.0.50%prod server1 attached")
         self.assertIn("10.0.0.50/", self.in_guest("web1", "lease eth1; ip address show eth1"))
+        self.wait_for_addresses("shop", "web1 10.0.0.2%prod server1 attached", "web1 10.0.0.50%prod server1 attached")
         self.incus("config device remove web1 eth1")
         self.wait_for_addresses("shop", "web1 10.0.0.2%prod server1 attached")
 
@@ -68,7 +68,7 @@ class Cluster(OnHypervisors):
         self.wait_for_guest(self.vip, "front")
 
     def check_copy_and_groups(self):
-        self.as_admin("copy front back --target server1 --project shop")
+        self.as_admin("copy front back --stateless --target server1 --project shop")
         self.incus("start back")
         self.wait_for_addresses("shop", "front 10.0.0.2%prod server3 attached", "back 10.0.0.3%prod server1 attached")
         reach = "nc -w 2 10.0.0.3 8080 < /dev/null"
@@ -79,7 +79,7 @@ class Cluster(OnHypervisors):
         self.assertEqual(self.ask(self.vip, reach), ["front"])
 
     def check_refusals(self):
-        for key, value, cause in (("network", "prod@blog", 'the network "prod@blog" must have'), ("network", "absent", "absent"),
+        for key, value, cause in (("network", "prod@blog", 'the network "prod@blog" must have'), ("network", "absent", "no such network"),
                                   ("firewall", "open", "user.ananta.firewall. is unknown"), ("address", "10.0.0.2%prod@blog", "is not an IP address")):
             self.incus(f"config device set back eth0 user.ananta.{key}={value}")
             self.wait_for_status(f"back.*{cause}")
@@ -90,6 +90,7 @@ class Cluster(OnHypervisors):
                         "config device set back eth0 ipv4.routes=198.18.0.0/24", "config set back volatile.eth0.host_name=eth0",
                         "network create own --target server1", "network set ananta ipv4.address=10.9.0.1/24"):
             self.assertNotEqual(self.incus(command, check=False).returncode, 0, command)
+        self.in_guest("back", "lease eth0")
         self.wait_for_addresses("shop", "front 10.0.0.2%prod server3 attached", "back 10.0.0.3%prod server1 attached")
         port = self.port_of("back")
         self.incus("config unset back volatile.eth0.host_name")  # so the agent gives the port back, while the instance still has it
@@ -115,7 +116,7 @@ class Cluster(OnHypervisors):
         self.wait_for_addresses("shop", "front 10.0.0.2%prod server3 stopped")
         self.incus("delete front")
         self.wait_for_addresses("shop")
-        self.wait_for_addresses("blog", "web1 10.0.0.2%prod server2 attached")
+        self.wait_for_addresses("blog", "web1 10.0.0.2%prod server1 attached")
 
     def test_the_guide_serves_two_tenants_and_addresses_follow_their_instances(self):
         page = self.follow_guide()

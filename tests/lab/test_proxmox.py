@@ -79,8 +79,8 @@ class Cluster(OnHypervisors):
         self.on(self.second, "pct set 102 --tags backup;ananta.quiet")
         eventually(lambda: self.ask(self.vip, reach) == ["web1"], "the group admits nobody")
         self.on(self.second, "pct set 102 --tags ananta.absent")
-        self.wait_for_status("ct102.*absent")
-        self.second.write("/etc/pve/firewall/102.fw", "[OPTIONS]\n\nenable: 1\n")
+        self.wait_for_status("ct102.*not a security group")
+        self.second.write("/srv/shared/firewall/102.fw", "[OPTIONS]\n\nenable: 1\n")
         self.on(self.second, "pct set 102 --delete tags")
         self.wait_for_status("ct102.*Proxmox's firewall")
         eventually(lambda: not self.on(self.second, "tc filter show dev veth102i0 ingress").stdout, "the agent has released the port")
@@ -94,7 +94,7 @@ class Cluster(OnHypervisors):
         self.on(self.first, "pvesh create /cluster/sdn/vnets --vnet typo --zone ananta --alias absent@shop")
         self.on(self.first, "pvesh set /cluster/sdn")
         self.wait_for_vnet("typo")
-        for nic, cause in (("virtio,bridge=typo", "absent"), ("virtio,bridge=shop,rate=10", "rate has no effect"), ("virtio", "without a bridge")):
+        for nic, cause in (("virtio,bridge=typo", "no such network"), ("virtio,bridge=shop,rate=10", "rate has no effect"), ("virtio", "without a bridge")):
             done = self.on(self.third, f"qm create 103 --name odd --net0 {nic} {HOOK} --start 1", check=False)
             self.assertRegex(done.stderr, f"(?s){cause}.*hookscript error")
             self.on(self.third, "qm destroy 103")
