@@ -108,7 +108,7 @@ enum message_type {
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
 
-#define CLUSTER_COUNTERS_MAX 192 // of a manager; what is more is left out
+#define CLUSTER_COUNTERS_MAX 256 // of a manager. manager/io/server/queues.c does not compile if they do not fit
 
 struct snat_destination {
 	struct ip_addr addr;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/base/text.h"
 
 #define SUBSTEPS 8 // of a power of two
@@ -64,8 +65,7 @@ uint64_t latency_window_quantile_us(const struct latency_window *w, uint32_t per
 
 void snat_stats_put_of(struct counter *counters, uint32_t *n, const char *name, const char *label, uint64_t value)
 {
-	if (*n == CLUSTER_COUNTERS_MAX)
-		return;
+	CHECK(*n < CLUSTER_COUNTERS_MAX);
 	struct counter *c = &counters[(*n)++];
 	*c = (struct counter){ .value = value };
 	(void)text_copy(c->name, sizeof c->name, name);

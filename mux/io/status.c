@@ -6,10 +6,22 @@
 #include "common/base/memory.h"
 #include "common/model/counters/counter_info.h"
 
-#define WORKER_COUNTERS 6 // of each, where there are several
-#define BASE_COUNTERS_MAX (112 + DROP_REASON_COUNT + PUNT_END + WORKER_COUNTERS * MUX_WORKERS_MAX)
 #define STATUS_VIPS_BYTES (MESSAGE_MAX_BYTES - 128 * 1024) // the room in a message beside the mux's own
-#define VIP_COUNTERS 10 // of one VIP, at most
+
+// Returns how many counters a status with `n_vips` VIPs can have. It follows the table, so a new row always has room.
+static size_t count_room(uint32_t n_vips)
+{
+	size_t n = DROP_REASON_COUNT + PUNT_END;
+	for (const struct counter_info *row = counter_infos(COUNTERS_OF_MUX); row->name != nullptr; row++) {
+		if (strncmp(row->name, "vip_", strlen("vip_")) == 0)
+			n += n_vips;
+		else if (strncmp(row->name, "worker_", strlen("worker_")) == 0)
+			n += MUX_WORKERS_MAX;
+		else
+			n++;
+	}
+	return n;
+}
 
 uint64_t mux_counters_vip_packets(const struct mux_counters *c)
 {
@@ -240,7 +252,7 @@ void status_fill(struct node_status *s, const struct status_facts *f)
 	s->version = f->store->version;
 	const uint32_t n_most = s->detail == DETAIL_BRIEF ? 0 : s->vip_page > 0 ? STATUS_PAGE_SLOTS : STATUS_FIRST_VIPS;
 	const uint32_t n_vips = f->store->vips.n < n_most ? f->store->vips.n : n_most;
-	s->counters = memory_array(BASE_COUNTERS_MAX + VIP_COUNTERS * n_vips, sizeof *s->counters);
+	s->counters = memory_array(count_room(n_vips), sizeof *s->counters);
 	if (s->counters == NULL)
 		return;
 	if (s->vip_page <= 1) {

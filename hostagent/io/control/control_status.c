@@ -1,14 +1,16 @@
 // Collects the agent's status: its DIPs, their use of SNAT, and the counters.
 #include <stdlib.h>
 
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/model/counters/counter_info.h"
 #include "common/model/node_state.h"
 #include "hostagent/io/control/control_parts.h"
 #include "hostagent/io/walls_status.h"
 
-#define FASTPATH_VIPS_SHOWN 256u // those beyond have no counters
-#define COUNTERS_MAX (256 + PUNT_REASONS_MAX + 8 * AGENT_WORKERS_MAX + 3 * AGENT_PORTS_MAX)
+#define X(name, type, help) 0,
+constexpr uint32_t COUNTER_ROWS = sizeof((char[]){ AGENT_COUNTERS(X) });
+#undef X
 
 static void fill_dips(const struct control *c, const struct agent_config *config, struct node_status *status)
 {
@@ -70,9 +72,9 @@ static void fill_snat(const struct control *c, struct node_status *status)
 // What came straight to each VIP of this host.
 static void fill_direct(const struct control *c, struct node_status *status)
 {
-	static struct fastpath_vip vips[FASTPATH_VIPS_SHOWN];
-	uint32_t n = data_plane_read_fastpath(c->dp, vips, FASTPATH_VIPS_SHOWN);
-	for (uint32_t i = 0; i < n && i < FASTPATH_VIPS_SHOWN; i++) {
+	static struct fastpath_vip vips[FASTPATH_VIPS];
+	uint32_t n = data_plane_read_fastpath(c->dp, vips, FASTPATH_VIPS);
+	for (uint32_t i = 0; i < n; i++) {
 		char text[IP_ADDR_TEXT_BYTES];
 		struct ip_addr vip;
 		if (addr_ref_is_none(vips[i].vip)) // those that found no place of their own
@@ -86,14 +88,13 @@ static void fill_direct(const struct control *c, struct node_status *status)
 
 static void fill_counters(const struct control *c, struct node_status *status)
 {
-	const uint32_t max =
-		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 7 + 2 * FASTPATH_VIPS_SHOWN;
-	status->counters = memory_array(max, sizeof *status->counters);
+	// Beside the data plane's counters and those of fill_direct, a row of the table gives at most one counter.
+	const uint32_t n_of_data_plane = data_plane_read_counters(c->dp, nullptr, 0);
+	status->counters = memory_array(n_of_data_plane + COUNTER_ROWS + 2 * FASTPATH_VIPS, sizeof *status->counters);
 	if (status->counters == nullptr)
 		return;
-	uint32_t n = data_plane_read_counters(c->dp, status->counters, COUNTERS_MAX);
-	if (n > COUNTERS_MAX)
-		n = COUNTERS_MAX;
+	uint32_t n = data_plane_read_counters(c->dp, status->counters, n_of_data_plane);
+	CHECK(n == n_of_data_plane); // only this thread adds ports
 	snat_control_read_counters(&c->snat, status->counters + n);
 	n += SNAT_CONTROL_N_COUNTERS;
 	move_control_read_counters(c->moves, status->counters + n);

@@ -10,6 +10,8 @@
 //   connections  whose handshake has not begun (common/io/rpc/conn_handshake_queue.c)
 #include "manager/io/server/queues.h"
 
+#include <stdcountof.h>
+
 #include "manager/core/snat/snat_queue.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/questions.h"
@@ -34,7 +36,13 @@ void queues_fill(const struct server *s, struct counter *counters, uint32_t *n)
 		{ "events", event_service_n_waiting(s), SERVER_EVENTS_MAX, event_service_n_dropped(s) },
 		{ "connections", turns.n_waiting, s->max_conns, turns.n_put_off },
 	};
-	for (uint32_t i = 0; i < sizeof queues / sizeof *queues; i++) {
+	// Each row of the tables is one counter, except the three that each queue has.
+#define X(name, type, help) 0,
+	static_assert(sizeof((char[]){ MANAGER_SNAT_COUNTERS(X) MANAGER_OTHER_COUNTERS(X) }) + 3 * (countof(queues) - 1) <=
+	                  CLUSTER_COUNTERS_MAX,
+	              "a reply has no room for all counters of a manager: raise CLUSTER_COUNTERS_MAX");
+#undef X
+	for (uint32_t i = 0; i < countof(queues); i++) {
 		snat_stats_put_of(counters, n, "queue_waiting", queues[i].name, queues[i].waiting);
 		snat_stats_put_of(counters, n, "queue_limit", queues[i].name, queues[i].limit);
 		snat_stats_put_of(counters, n, "queue_refused", queues[i].name, queues[i].refused);

@@ -202,7 +202,6 @@ bool cluster_ask(const struct cluster *c, uint32_t i, struct cluster_reply *ret_
 	if (client_ask(c->operator_credentials, c->managers[i].api, 1000, &request, &reply, &err) != 0)
 		return false;
 	CHECK(reply.type == MESSAGE_CLUSTER_REPLY);
-	CHECK(reply.cluster.n_counters < CLUSTER_COUNTERS_MAX); // a full reply may have left counters out
 	*ret_reply = reply.cluster;
 	return true;
 }

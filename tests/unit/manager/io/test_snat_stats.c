@@ -54,16 +54,4 @@ START_TEST(quantiles_are_of_the_last_ten_to_twenty_seconds)
 }
 END_TEST
 
-START_TEST(what_does_not_fit_is_left_out)
-{
-	struct counter counters[CLUSTER_COUNTERS_MAX];
-	uint32_t n = CLUSTER_COUNTERS_MAX - 1;
-	snat_stats_put(counters, &n, "last", 1);
-	snat_stats_put(counters, &n, "too_many", 2);
-	ck_assert_uint_eq(n, CLUSTER_COUNTERS_MAX);
-	ck_assert_str_eq(counters[n - 1].name, "last");
-}
-END_TEST
-
-SUITE_MAIN("snat-stats", a_quantile_is_at_most_an_eighth_too_high, quantiles_are_of_the_last_ten_to_twenty_seconds,
-           what_does_not_fit_is_left_out)
+SUITE_MAIN("snat-stats", a_quantile_is_at_most_an_eighth_too_high, quantiles_are_of_the_last_ten_to_twenty_seconds)
