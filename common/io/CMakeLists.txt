@@ -45,6 +45,8 @@ ananta_library(io SOURCES
   os/trusted_path.c
   os/utc.c
   os/workers.c
+  record/series.c
+  record/series_set.c
   rpc/conn.c
   rpc/conn_handshake.c
   rpc/conn_listener.c

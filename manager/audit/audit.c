@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "common/base/memory.h"
 #include "common/base/scope.h"
@@ -111,7 +110,7 @@ static char *make_line(const struct job *j, uint32_t item)
 	return json_dumps(line, JSON_COMPACT | JSON_PRESERVE_ORDER);
 }
 
-static void write_item(struct job *j, struct audit_series *series, uint32_t item)
+static void write_item(struct job *j, struct series_share *share, uint32_t item)
 {
 	struct audit *a = j->audit;
 	char *line = make_line(j, item);
@@ -122,12 +121,10 @@ static void write_item(struct job *j, struct audit_series *series, uint32_t item
 	const size_t n = strlen(line) + 1;
 	line[n - 1] = '\n';
 	const bool syncs = j->entry == 0 && j->series == AUDIT_RECORD; // the log does not have it
-	if (audit_series_append(series, line, n, syncs, trusted_time_s(), &j->err) == 0) {
+	if (series_set_append(&a->files.sets[j->series], share, line, n, syncs, trusted_time_s(), &j->err) == 0)
 		j->counts.n_written++;
-		audit_files_on_append(&a->files, j->series, n);
-	} else {
+	else
 		j->counts.n_lost++;
-	}
 	if (audit_export_line(&a->config, line, n, &j->err) != 0)
 		j->counts.n_not_exported++;
 	free(line);
@@ -137,19 +134,18 @@ static void run_writing(struct work *work)
 {
 	struct job *j = (struct job *)work;
 	struct audit_files *files = &j->audit->files;
-	if (j->time_ms / 1000 + files->max_age_s < trusted_time_s()) // an old entry of the log
+	struct series_set *set = &files->sets[j->series];
+	if (j->time_ms / 1000 + set->max_age_s < trusted_time_s()) // an old entry of the log
 		return;
-	struct audit_share *share =
-		audit_files_open(files, trusted_time_s()) == 0 ? audit_files_share(files, j->share) : nullptr;
+	struct series_share *share =
+		audit_files_open(files, trusted_time_s()) == 0 ? series_set_share(set, j->share) : nullptr;
 	if (share == nullptr) {
 		j->counts.n_lost = j->after.n + j->n_notes;
 		return;
 	}
-	if (share->id != 0)
-		(void)mkdir(files->dir, 0700);
 	for (uint32_t item = 0; item < j->after.n + j->n_notes; item++)
-		if (j->entry == 0 || !audit_files_has(files, share, (struct audit_place){ j->entry, item }))
-			write_item(j, &share->series[j->series], item);
+		if (j->entry == 0 || !audit_files_has(files, j->series, share, (struct audit_place){ j->entry, item }))
+			write_item(j, share, item);
 }
 
 static void run_pruning(struct work *work)
@@ -170,7 +166,7 @@ static void run_job(struct work *work)
 {
 	struct job *j = (struct job *)work;
 	j->run(work);
-	j->counts.kept_since_s = audit_files_kept_since_s(&j->audit->files);
+	j->counts.kept_since_s = series_set_kept_since_s(&j->audit->files.sets[AUDIT_RECORD]);
 }
 
 // ---- the loop ----

@@ -67,7 +67,7 @@ struct audit_counts {
 	uint64_t n_written; // records
 	uint64_t n_lost; // not written: there were too many, or the disk refused
 	uint64_t n_not_exported; // the file of the configuration refused
-	uint64_t kept_since_s; // as audit_files_kept_since_s
+	uint64_t kept_since_s; // as series_set_kept_since_s, of the changes
 };
 
 struct audit_counts audit_counts(const struct audit *a);

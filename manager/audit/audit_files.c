@@ -1,34 +1,39 @@
 #include "manager/audit/audit_files.h"
 
-#include <dirent.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/base/siphash.h"
-#include "common/base/sorted.h"
-#include "common/io/os/scoped.h"
+#include "common/base/scope.h"
+#include "common/io/os/utc.h"
 
-#define AUDIT_SHARE_PREFIX "of-" // starts a share's subdirectory; others may be an operator's copies
-#define MAIN_FILES 16 // this many files fill the space of one kind of series
-#define SHARE_FILES 256
+#define WHO_START "\",\"who\":\""
+
+static const struct {
+	const char *name;
+	uint32_t n_quarters; // its room, in quarters of max_mb
+} kinds[AUDIT_SERIES] = {
+	[AUDIT_RECORD] = { "record", 3 },
+	[AUDIT_ACCESS] = { "access", 1 },
+};
 
 void audit_files_init(struct audit_files *f, const struct audit_config *config, const char *data_dir)
 {
 	const uint64_t quarter = (uint64_t)(config->max_mb != 0 ? config->max_mb : AUDIT_DEFAULT_MB) << 18;
-	*f = (struct audit_files){ .max_bytes = { [AUDIT_RECORD] = 3 * quarter, [AUDIT_ACCESS] = quarter } };
-	f->max_age_s = (config->max_days != 0 ? config->max_days : AUDIT_DEFAULT_DAYS) * 86400ull;
+	const uint64_t max_age_s = (config->max_days != 0 ? config->max_days : AUDIT_DEFAULT_DAYS) * 86400ull;
+	*f = (struct audit_files){};
 	text_format(f->dir, sizeof f->dir, "%s/audit", data_dir);
+	for (int kind = 0; kind < AUDIT_SERIES; kind++)
+		f->sets[kind] = (struct series_set){ .dir = f->dir,
+			                                 .name = kinds[kind].name,
+			                                 .max_bytes = kinds[kind].n_quarters * quarter,
+			                                 .max_age_s = max_age_s };
 }
 
 void audit_files_fini(struct audit_files *f)
 {
-	for (uint32_t i = 0; i < f->n; i++)
-		memory_free(f->shares[i]);
-	memory_free(f->shares);
+	for (int kind = 0; kind < AUDIT_SERIES; kind++)
+		series_set_fini(&f->sets[kind]);
 }
-
-// ---- shares ----
 
 static bool is_later(struct audit_place a, struct audit_place b)
 {
@@ -37,139 +42,90 @@ static bool is_later(struct audit_place a, struct audit_place b)
 
 // After a power cut, each file may have lost a different tail. A share without lines may have lost them to the limits,
 // or have them in the main series, where version 0.2.0 writes them.
-bool audit_files_has(const struct audit_files *f, const struct audit_share *share, struct audit_place place)
+bool audit_files_has(const struct audit_files *f, enum audit_series_kind kind, const struct series_share *share,
+                     struct audit_place place)
 {
-	return !is_later(place, share->last.entry != 0 || share->id == 0 ? share->last : f->last);
+	const struct audit_place last = { share->mark[0], share->mark[1] };
+	return !is_later(place, last.entry != 0 || share->id == 0 ? last : f->last[kind]);
 }
 
-static void open_share(struct audit_files *f, const char *name, struct audit_share *share)
+// Marks each share with the place of its last line that comes from the Raft log.
+static void mark_shares(struct audit_files *f, enum audit_series_kind kind)
 {
-	static const char *const names[AUDIT_SERIES] = { "record", "access" };
 	char head[AUDIT_HEAD_BYTES];
-	for (int kind = 0; kind < AUDIT_SERIES; kind++) {
-		struct audit_series *s = &share->series[kind];
-		text_format(s->dir, sizeof s->dir, "%s%s%s", f->dir, share->id != 0 ? "/" AUDIT_SHARE_PREFIX : "", name);
-		s->name = names[kind];
-		s->file_bytes = f->max_bytes[kind] / (share->id != 0 ? SHARE_FILES : MAIN_FILES);
-		s->max_age_s = f->max_age_s;
-		audit_series_open(s);
+	for (uint32_t i = 0; i < f->sets[kind].n; i++) {
+		struct series_share *share = f->sets[kind].shares[i];
+		if (!series_find_last(&share->series, AUDIT_ENTRY_START, head, sizeof head))
+			continue;
+		const struct audit_place last = audit_place_of(head);
+		share->mark[0] = last.entry;
+		share->mark[1] = last.item;
+		if (is_later(last, f->last[kind]))
+			f->last[kind] = last;
 	}
-	if (!audit_series_find_last(&share->series[AUDIT_RECORD], AUDIT_ENTRY_START, head, sizeof head))
-		return;
-	share->last = audit_place_of(head);
-	if (is_later(share->last, f->last))
-		f->last = share->last;
-}
-
-static int compare_id(const void *key, const void *item)
-{
-	const uint32_t a = *(const uint32_t *)key;
-	const uint32_t b = (*(struct audit_share *const *)item)->id;
-	return (a > b) - (a < b);
-}
-
-// Two names with the same hash get the same share.
-struct audit_share *audit_files_share(struct audit_files *f, const char *name)
-{
-	static const uint8_t key[SIPHASH_KEY_BYTES];
-	const uint32_t id = name[0] == '\0' ? 0 : 1 + (uint32_t)(siphash24(key, name, strlen(name)) % INT32_MAX);
-	bool is_there;
-	const uint32_t i = sorted_find(&id, f->shares, f->n, sizeof *f->shares, compare_id, &is_there);
-	if (is_there)
-		return f->shares[i];
-	struct audit_share **shares = memory_grow(f->shares, f->n, &f->capacity, sizeof *shares);
-	if (shares == nullptr)
-		return nullptr;
-	f->shares = shares;
-	struct audit_share *share = memory_array(1, sizeof *share);
-	if (share == nullptr)
-		return nullptr;
-	memmove(shares + i + 1, shares + i, (f->n++ - i) * sizeof *shares);
-	shares[i] = share;
-	share->id = id;
-	open_share(f, name, share);
-	return share;
 }
 
 int audit_files_open(struct audit_files *f, uint64_t now_s)
 {
 	if (f->is_open)
 		return 0;
-	if (audit_files_share(f, "") == nullptr)
-		return ERR_NO_MEMORY;
-	SCOPED_PTR(closedir) DIR *dir = opendir(f->dir);
-	const size_t n_prefix = strlen(AUDIT_SHARE_PREFIX);
-	for (const struct dirent *e; dir != nullptr && (e = readdir(dir)) != nullptr;)
-		if (strncmp(e->d_name, AUDIT_SHARE_PREFIX, n_prefix) == 0 &&
-		    audit_files_share(f, e->d_name + n_prefix) == nullptr)
-			return ERR_NO_MEMORY;
+	for (int kind = 0; kind < AUDIT_SERIES; kind++)
+		TRY(series_set_open(&f->sets[kind], now_s));
+	mark_shares(f, AUDIT_RECORD);
 	f->is_open = true;
-	audit_files_prune(f, now_s);
 	return 0;
-}
-
-// ---- room ----
-
-static struct audit_series *next_to_shrink(const struct audit_files *f, enum audit_series_kind kind)
-{
-	struct audit_series *largest = &f->shares[0]->series[kind];
-	if (f->n_bytes[kind] - largest->n_bytes <= f->max_bytes[kind] / 3)
-		return largest;
-	for (uint32_t i = 1; i < f->n; i++)
-		if (i == 1 || f->shares[i]->series[kind].n_bytes > largest->n_bytes)
-			largest = &f->shares[i]->series[kind];
-	return largest;
-}
-
-void audit_files_on_append(struct audit_files *f, enum audit_series_kind kind, size_t n_bytes)
-{
-	f->n_bytes[kind] += n_bytes;
-	while (f->n_bytes[kind] > f->max_bytes[kind]) {
-		struct audit_series *s = next_to_shrink(f, kind);
-		if (s == &f->shares[0]->series[kind] && s->first == s->last)
-			return; // an operator's last line stays, however long it is
-		f->n_bytes[kind] -= s->n_bytes;
-		audit_series_drop_first(s);
-		f->n_bytes[kind] += s->n_bytes;
-	}
 }
 
 void audit_files_prune(struct audit_files *f, uint64_t now_s)
 {
-	for (enum audit_series_kind kind = 0; kind < AUDIT_SERIES; kind++) {
-		f->n_bytes[kind] = 0;
-		for (uint32_t i = 0; i < f->n; i++) {
-			audit_series_prune(&f->shares[i]->series[kind], now_s);
-			f->n_bytes[kind] += f->shares[i]->series[kind].n_bytes;
-		}
-		audit_files_on_append(f, kind, 0);
-	}
-}
-
-uint64_t audit_files_kept_since_s(const struct audit_files *f)
-{
-	const uint64_t n_spare = 2 * f->max_bytes[AUDIT_RECORD] / MAIN_FILES; // a deleted file leaves less room than this
-	if (!f->is_open || f->n_bytes[AUDIT_RECORD] + n_spare < f->max_bytes[AUDIT_RECORD])
-		return 0;
-	return audit_series_first_time_s(next_to_shrink(f, AUDIT_RECORD));
+	for (int kind = 0; kind < AUDIT_SERIES; kind++)
+		series_set_prune(&f->sets[kind], now_s);
 }
 
 // ---- reading ----
 
+struct filter {
+	const struct audit_page *page;
+	char since[UTC_TEXT_BYTES];
+};
+
+// Times in this form sort as text.
+static bool is_wanted(const char *line, size_t n, const void *user)
+{
+	const struct filter *f = user;
+	const size_t n_time = strlen(f->since);
+	const size_t n_who = strlen(f->page->who);
+	const size_t who_at = strlen(AUDIT_TIME_START) + n_time + strlen(WHO_START);
+	if (n <= who_at + n_who || strncmp(line + strlen(AUDIT_TIME_START), f->since, n_time) < 0)
+		return false;
+	char key[AUDIT_KEY_BYTES];
+	const bool has_range = f->page->first[0] != '\0' || f->page->last[0] != '\0';
+	if (has_range && !audit_key_is_wanted(audit_key_of(line, key), f->page))
+		return false;
+	const char *who = line + who_at;
+	return n_who == 0 || (strncmp(who, f->page->who, n_who) == 0 && (who[n_who] == '"' || who[n_who] == '/'));
+}
+
+// The highest bit of page->series is the kind, and the others are the share.
 void audit_files_read(const struct audit_files *f, struct audit_page *page)
 {
-	size_t n_scanned = 0;
-	page->lines = memory_array(AUDIT_PAGE_BYTES + 1, 1);
-	page->more = false;
-	for (uint32_t i = 0; page->lines != nullptr && !page->more && i < f->n * AUDIT_SERIES; i++) {
-		const struct audit_share *share = f->shares[i / AUDIT_SERIES];
-		const uint32_t number = share->id * AUDIT_SERIES + i % AUDIT_SERIES;
-		if (number < page->series)
-			continue;
-		if (number > page->series)
-			page->file = page->offset = 0;
-		page->series = number;
-		if (audit_series_read(&share->series[i % AUDIT_SERIES], page, &n_scanned) != 0)
-			return;
+	struct filter filter = { .page = page };
+	utc_format(page->since_ms, filter.since);
+	page->lines = memory_array(SERIES_PAGE_BYTES + 1, 1);
+	if (page->lines == nullptr)
+		return;
+	struct series_reader r = {
+		.is_wanted = is_wanted, .user = &filter, .file = page->file, .offset = page->offset, .lines = page->lines
+	};
+	uint32_t kind = page->series >> 31;
+	uint32_t share_id = page->series & INT32_MAX;
+	page->more = series_set_read(&f->sets[kind], &share_id, &r);
+	if (!page->more && kind == AUDIT_RECORD) {
+		kind = AUDIT_ACCESS;
+		r.file = r.offset = share_id = 0;
+		page->more = series_set_read(&f->sets[kind], &share_id, &r);
 	}
+	page->series = kind << 31 | share_id;
+	page->file = r.file;
+	page->offset = r.offset;
 }

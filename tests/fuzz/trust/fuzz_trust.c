@@ -3,12 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/tls/server_names.h"
-#include "manager/audit/audit_series.h"
+#include "manager/audit/audit_files.h"
 #include "tests/fuzz/reached.h"
 #include "tests/support/test_pki.h"
 
@@ -43,26 +44,30 @@ static void try_names(const char *names)
 
 static void try_file(const char *text, size_t size)
 {
-	static struct audit_series series = { .name = "record" };
+	struct audit_files files;
 	struct audit_page page = { .who = "operator" };
+	char dir[] = "/tmp/fuzz-audit-XXXXXX";
 	char path[PATH_MAX];
 	char head[64];
-	(void)text_copy(series.dir, sizeof series.dir, "/tmp/fuzz-audit-XXXXXX");
-	CHECK(mkdtemp(series.dir) != NULL && text_format(path, sizeof path, "%s/record-00000001.jsonl", series.dir));
+	CHECK(mkdtemp(dir) != NULL);
+	audit_files_init(&files, &(struct audit_config){}, dir);
+	CHECK(mkdir(files.dir, 0700) == 0 && text_format(path, sizeof path, "%s/record-00000001.jsonl", files.dir));
 	FILE *file = fopen(path, "w");
 	CHECK(file != NULL && fwrite(text, 1, size, file) == size && fclose(file) == 0);
-	audit_series_open(&series);
-	CHECK(series.last_bytes <= size && (series.last_bytes == 0 || text[series.last_bytes - 1] == '\n'));
-	if (audit_series_find_last(&series, ",\"entry\":", head, sizeof head))
+	CHECK(audit_files_open(&files, 0) == 0);
+	const struct series *series = &files.sets[AUDIT_RECORD].shares[0]->series;
+	CHECK(series->last_bytes <= size && (series->last_bytes == 0 || text[series->last_bytes - 1] == '\n'));
+	if (series_find_last(series, ",\"entry\":", head, sizeof head))
 		CHECK(strstr(head, ",\"entry\":") != NULL);
-	CHECK(audit_series_read(&series, &page, &(size_t){ 0 }) == 0);
+	audit_files_read(&files, &page);
 	const size_t n = strlen(page.lines);
 	if (n > 0 && !page.more) {
 		REACHED("a line that is selected");
 		CHECK(n <= size && page.lines[n - 1] == '\n');
 	}
 	memory_free(page.lines);
-	CHECK(unlink(path) == 0 && rmdir(series.dir) == 0);
+	CHECK(unlink(path) == 0 && rmdir(files.dir) == 0 && rmdir(dir) == 0);
+	audit_files_fini(&files);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -1,36 +1,34 @@
-#include "manager/audit/audit_series.h"
+#include "common/io/record/series.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/memory.h"
+#include "common/base/text.h"
 #include "common/io/os/scoped.h"
-#include "common/io/os/utc.h"
-#include "manager/audit/audit_key.h"
 
 #define DAY_S 86400u
 #define SCAN_BYTES (16u << 20) // the most that one page scans, so that writing does not wait long
-#define WHO_START "\",\"who\":\""
 
-static const char *path_of(const struct audit_series *s, uint64_t number, char *buf)
+static const char *path_of(const struct series *s, uint64_t number, char *buf)
 {
 	text_format(buf, PATH_MAX, "%s/%s-%08llu.jsonl", s->dir, s->name, (unsigned long long)number);
 	return buf;
 }
 
-static FILE *open_file(const struct audit_series *s, uint64_t number)
+static FILE *open_file(const struct series *s, uint64_t number)
 {
 	char path[PATH_MAX];
 	return fopen(path_of(s, number, path), "re");
 }
 
-static void find_files(struct audit_series *s)
+static void find_files(struct series *s)
 {
 	SCOPED_PTR(closedir) DIR *dir = opendir(s->dir);
 	const size_t n = strlen(s->name);
@@ -48,7 +46,7 @@ static void find_files(struct audit_series *s)
 	}
 }
 
-void audit_series_open(struct audit_series *s)
+void series_open(struct series *s)
 {
 	char path[PATH_MAX];
 	char *line = nullptr;
@@ -69,7 +67,7 @@ void audit_series_open(struct audit_series *s)
 	free(line);
 }
 
-void audit_series_drop_first(struct audit_series *s)
+void series_drop_first(struct series *s)
 {
 	char path[PATH_MAX];
 	struct stat facts;
@@ -80,14 +78,14 @@ void audit_series_drop_first(struct audit_series *s)
 		s->n_bytes = 0;
 }
 
-uint64_t audit_series_first_time_s(const struct audit_series *s)
+uint64_t series_first_time_s(const struct series *s)
 {
 	char path[PATH_MAX];
 	struct stat facts;
 	return stat(path_of(s, s->first, path), &facts) == 0 ? (uint64_t)facts.st_mtime : 0;
 }
 
-void audit_series_prune(struct audit_series *s, uint64_t now_s)
+void series_prune(struct series *s, uint64_t now_s)
 {
 	char path[PATH_MAX];
 	uint64_t kept = s->last + 1;
@@ -115,8 +113,7 @@ static int write_all(int fd, const char *bytes, size_t n)
 	return 0;
 }
 
-int audit_series_append(struct audit_series *s, const char *lines, size_t n, bool syncs, uint64_t now_s,
-                        struct error *err)
+int series_append(struct series *s, const char *lines, size_t n, bool syncs, uint64_t now_s, struct error *err)
 {
 	char path[PATH_MAX];
 	const bool is_full = s->last_bytes > 0 && s->last_bytes + n > s->file_bytes;
@@ -144,7 +141,7 @@ int audit_series_append(struct audit_series *s, const char *lines, size_t n, boo
 	return reason == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
 }
 
-bool audit_series_find_last(const struct audit_series *s, const char *text, char *buf, size_t size)
+bool series_find_last(const struct series *s, const char *text, char *buf, size_t size)
 {
 	char *line = nullptr;
 	size_t line_size = 0;
@@ -165,74 +162,44 @@ bool audit_series_find_last(const struct audit_series *s, const char *text, char
 
 // ---- reading ----
 
-struct reader {
-	struct audit_page *page;
-	char since[UTC_TEXT_BYTES];
-	size_t n_taken;
-	size_t n_scanned;
-};
-
-// Times in this form sort as text.
-static bool is_wanted(const struct reader *r, const char *line, size_t n)
+static bool is_page_finished(const struct series_reader *r)
 {
-	const size_t n_time = strlen(r->since);
-	const size_t n_who = strlen(r->page->who);
-	const size_t who_at = strlen(AUDIT_TIME_START) + n_time + strlen(WHO_START);
-	if (n <= who_at + n_who || strncmp(line + strlen(AUDIT_TIME_START), r->since, n_time) < 0)
-		return false;
-	char key[AUDIT_KEY_BYTES];
-	const bool has_range = r->page->first[0] != '\0' || r->page->last[0] != '\0';
-	if (has_range && !audit_key_is_wanted(audit_key_of(line, key), r->page))
-		return false;
-	const char *who = line + who_at;
-	return n_who == 0 || (strncmp(who, r->page->who, n_who) == 0 && (who[n_who] == '"' || who[n_who] == '/'));
+	return r->n_taken >= SERIES_PAGE_BYTES || r->n_scanned >= SCAN_BYTES;
 }
 
-// Copies the file's wanted lines into the page. Returns false if the page is full, or has scanned SCAN_BYTES.
-static bool read_file(struct reader *r, FILE *file)
+static void read_file(struct series_reader *r, FILE *file)
 {
-	struct audit_page *page = r->page;
 	char *line = nullptr;
 	size_t size = 0;
 	ssize_t n = 0;
-	bool goes_on = page->offset > 0 && fseeko(file, (off_t)page->offset - 1, SEEK_SET) == 0 && getc(file) != '\n';
-	while (r->n_taken < AUDIT_PAGE_BYTES && r->n_scanned < SCAN_BYTES && (n = getline(&line, &size, file)) > 0) {
+	bool goes_on = r->offset > 0 && fseeko(file, (off_t)r->offset - 1, SEEK_SET) == 0 && getc(file) != '\n';
+	while (!is_page_finished(r) && (n = getline(&line, &size, file)) > 0) {
 		size_t n_used = (size_t)n;
-		if (line[n - 1] == '\n' && strlen(line) == n_used && (goes_on || is_wanted(r, line, n_used))) {
-			n_used = n_used < AUDIT_PAGE_BYTES - r->n_taken ? n_used : AUDIT_PAGE_BYTES - r->n_taken;
-			memcpy(page->lines + r->n_taken, line, n_used);
+		if (line[n - 1] == '\n' && strlen(line) == n_used && (goes_on || r->is_wanted(line, n_used, r->user))) {
+			n_used = n_used < SERIES_PAGE_BYTES - r->n_taken ? n_used : SERIES_PAGE_BYTES - r->n_taken;
+			memcpy(r->lines + r->n_taken, line, n_used);
 			r->n_taken += n_used;
 		}
 		goes_on = false;
-		page->offset += n_used;
+		r->offset += n_used;
 		r->n_scanned += n_used;
 	}
 	free(line);
-	return r->n_taken < AUDIT_PAGE_BYTES && r->n_scanned < SCAN_BYTES;
 }
 
-int audit_series_read(const struct audit_series *s, struct audit_page *page, size_t *n_scanned)
+bool series_read(const struct series *s, struct series_reader *r)
 {
-	struct reader r = { .page = page, .n_scanned = *n_scanned };
-	utc_format(page->since_ms, r.since);
-	if (page->lines == nullptr)
-		page->lines = memory_array(AUDIT_PAGE_BYTES + 1, 1);
-	if (page->lines == nullptr)
-		return ERR_NO_MEMORY;
-	r.n_taken = strlen(page->lines);
-	if (page->file < s->first) {
-		page->file = s->first;
-		page->offset = 0;
+	if (r->file < s->first) {
+		r->file = s->first;
+		r->offset = 0;
 	}
-	page->more = false;
-	for (; page->file != 0 && page->file <= s->last; page->file++, page->offset = 0) {
-		SCOPED_PTR(fclose) FILE *file = open_file(s, page->file);
-		if (file == nullptr)
+	for (struct stat facts; r->file != 0 && r->file <= s->last; r->file++, r->offset = 0) {
+		SCOPED_PTR(fclose) FILE *file = open_file(s, r->file);
+		if (file == nullptr || (fstat(fileno(file), &facts) == 0 && (uint64_t)facts.st_mtime < r->since_s))
 			continue;
-		page->more = !read_file(&r, file);
-		if (page->more)
-			break;
+		read_file(r, file);
+		if (is_page_finished(r))
+			return true;
 	}
-	*n_scanned = r.n_scanned;
-	return 0;
+	return false;
 }
