@@ -5,18 +5,15 @@
 
 #include "common/base/memory.h"
 #include "common/base/scope.h"
-#include "common/base/unicode.h"
 #include "common/io/os/log.h"
+#include "common/io/os/scoped.h"
 #include "common/io/os/utc.h"
 #include "common/io/os/utc_text.h"
-#include "common/io/os/workers.h"
 #include "common/tls/trusted_time.h"
-#include "manager/audit/audit_export.h"
 #include "manager/audit/audit_files.h"
 #include "manager/audit/object_json.h"
 
 struct audit {
-	struct audit_config config;
 	uint64_t manager;
 	struct workers *workers;
 	uint32_t n_jobs;
@@ -34,9 +31,7 @@ struct note {
 };
 
 struct job {
-	struct work work;
-	void (*run)(struct work *w);
-	struct audit *audit;
+	struct audit_task task;
 	enum audit_series_kind series;
 	uint64_t time_ms;
 	char who[AUTHOR_BYTES];
@@ -51,25 +46,11 @@ struct job {
 	audit_page_fn on_page; // of a query
 	void *user;
 	struct audit_page page;
-	struct audit_counts counts;
-	struct error err;
 	uint32_t n_notes;
 	struct note notes[];
 };
 
 // ---- the thread ----
-
-// Makes a JSON string. Peers choose some of these texts, so invalid UTF-8 is repaired instead of losing the record.
-static json_t *make_text(const char *text)
-{
-	char plain[ERROR_TEXT_BYTES];
-	json_t *string = json_string(text);
-	if (string != nullptr)
-		return string;
-	text_format(plain, sizeof plain, "%s", text);
-	unicode_repair(plain);
-	return json_string(plain);
-}
 
 static void put_change(json_t *line, const struct change *before, const struct change *after)
 {
@@ -80,16 +61,15 @@ static void put_change(json_t *line, const struct change *before, const struct c
 	json_object_set_new(
 		line, "what",
 		json_sprintf("%s-%s", object_type_of(after->key.kind)->name, after->is_delete ? "deleted" : verb));
-	json_object_set_new(line, "object", make_text(object_format_name(after->is_delete ? before : after, name)));
+	json_object_set_new(line, "object", audit_make_text(object_format_name(after->is_delete ? before : after, name)));
 	json_object_set_new(line, "before", object_json_make(before));
 	json_object_set_new(line, "after", object_json_make(after));
 }
 
-// Formats one record. The caller frees the text with free. Returns nullptr if out of memory.
-static char *make_line(const struct job *j, uint32_t item)
+static json_t *make_line(const struct job *j, uint32_t item)
 {
-	json_auto_t *line = json_pack("{s:s, s:o, s:s, s:I}", "time", UTC_TEXT(j->time_ms), "who", make_text(j->who),
-	                              "from", j->from, "manager", (json_int_t)j->audit->manager);
+	json_t *line = json_pack("{s:s, s:o, s:s, s:I}", "time", UTC_TEXT(j->time_ms), "who", audit_make_text(j->who),
+	                         "from", j->from, "manager", (json_int_t)j->task.audit->manager);
 	if (j->entry != 0) {
 		json_object_set_new(line, "entry", json_integer((json_int_t)j->entry));
 		json_object_set_new(line, "item", json_integer(item));
@@ -102,71 +82,72 @@ static char *make_line(const struct job *j, uint32_t item)
 	} else {
 		const struct note *note = &j->notes[item - j->after.n];
 		json_object_set_new(line, "what", json_string(note->what));
-		json_object_set_new(line, "object", make_text(note->object));
-		json_object_set_new(line, "text", make_text(note->text));
+		json_object_set_new(line, "object", audit_make_text(note->object));
+		json_object_set_new(line, "text", audit_make_text(note->text));
 	}
 	if (j->caller.gateway[0] != '\0')
 		json_object_set_new(line, "caller", object_json_of_caller(&j->caller));
-	return json_dumps(line, JSON_COMPACT | JSON_PRESERVE_ORDER);
+	return line;
 }
 
-static void write_item(struct job *j, struct series_share *share, uint32_t item)
+// The export gets whole objects, since its reader may not have the earlier lines.
+static void write_item(struct job *j, struct audit_files *files, struct series_share *share, uint32_t item)
 {
-	struct audit *a = j->audit;
-	char *line = make_line(j, item);
-	if (line == nullptr) {
-		j->counts.n_lost++;
+	struct audit_task *task = &j->task;
+	struct series_set *set = &files->sets[j->series];
+	json_auto_t *line = make_line(j, item);
+	const bool is_change = item < j->after.n;
+	const bool needs_text = !is_change || audit_export_is_on(&files->export);
+	SCOPED_PTR(free) char *text = needs_text ? audit_format_line(line) : nullptr;
+	if (line == nullptr || (needs_text && text == nullptr)) {
+		task->counts.n_lost++;
 		return;
 	}
-	const size_t n = strlen(line) + 1;
-	line[n - 1] = '\n';
 	const bool syncs = j->entry == 0 && j->series == AUDIT_RECORD; // the log does not have it
-	if (series_set_append(&a->files.sets[j->series], share, line, n, syncs, trusted_time_s(), &j->err) == 0)
-		j->counts.n_written++;
+	const int code = is_change ? audit_chains_append(&files->chains, set, share, line, trusted_time_s(), &task->err)
+	                           : series_set_append(set, share, text, strlen(text), syncs, trusted_time_s(), &task->err);
+	if (code == 0)
+		task->counts.n_written++;
 	else
-		j->counts.n_lost++;
-	if (audit_export_line(&a->config, line, n, &j->err) != 0)
-		j->counts.n_not_exported++;
-	free(line);
+		task->counts.n_lost++;
+	if (text != nullptr && audit_export_lines(&files->export, text, strlen(text), &task->err) != 0)
+		task->counts.n_not_exported++;
 }
 
-static void run_writing(struct work *work)
+static void run_writing(struct audit_task *task, struct audit_files *files)
 {
-	struct job *j = (struct job *)work;
-	struct audit_files *files = &j->audit->files;
-	struct series_set *set = &files->sets[j->series];
-	if (j->time_ms / 1000 + set->max_age_s < trusted_time_s()) // an old entry of the log
-		return;
-	struct series_share *share =
-		audit_files_open(files, trusted_time_s()) == 0 ? series_set_share(set, j->share) : nullptr;
+	struct job *j = (struct job *)task;
+	if (files != nullptr && j->time_ms / 1000 + files->sets[j->series].max_age_s < trusted_time_s())
+		return; // an old entry of the log
+	struct series_share *share = files != nullptr ? series_set_share(&files->sets[j->series], j->share) : nullptr;
 	if (share == nullptr) {
-		j->counts.n_lost = j->after.n + j->n_notes;
+		task->counts.n_lost = j->after.n + j->n_notes;
 		return;
 	}
 	for (uint32_t item = 0; item < j->after.n + j->n_notes; item++)
 		if (j->entry == 0 || !audit_files_has(files, j->series, share, (struct audit_place){ j->entry, item }))
-			write_item(j, share, item);
+			write_item(j, files, share, item);
 }
 
-static void run_pruning(struct work *work)
+static void run_pruning(struct audit_task *task, struct audit_files *files)
 {
-	struct audit_files *files = &((struct job *)work)->audit->files;
-	if (audit_files_open(files, trusted_time_s()) == 0)
+	if (files != nullptr)
 		audit_files_prune(files, trusted_time_s());
 }
 
-static void run_reading(struct work *work)
+static void run_reading(struct audit_task *task, struct audit_files *files)
 {
-	struct job *j = (struct job *)work;
-	if (audit_files_open(&j->audit->files, trusted_time_s()) == 0)
-		audit_files_read(&j->audit->files, &j->page);
+	if (files != nullptr)
+		audit_files_read(files, &((struct job *)task)->page);
 }
 
-static void run_job(struct work *work)
+static void run_task(struct work *work)
 {
-	struct job *j = (struct job *)work;
-	j->run(work);
-	j->counts.kept_since_s = series_set_kept_since_s(&j->audit->files.sets[AUDIT_RECORD]);
+	struct audit_task *task = (struct audit_task *)work;
+	struct audit_files *files = &task->audit->files;
+	if (task->run != nullptr)
+		task->run(task, audit_files_open(files, trusted_time_s()) == 0 ? files : nullptr);
+	task->counts.kept_since_s = series_set_kept_since_s(&files->sets[AUDIT_RECORD]);
 }
 
 // ---- the loop ----
@@ -180,19 +161,37 @@ static void end_if_idle(struct audit *a)
 	memory_free(a);
 }
 
-static void on_done(struct work *work)
+static void on_task_done(struct work *work)
 {
-	struct job *j = (struct job *)work;
-	struct audit *a = j->audit;
-	a->n_waiting[j->share[0] != '\0'] -= j->after.n + j->n_notes;
-	a->counts.n_written += j->counts.n_written;
-	a->counts.n_lost += j->counts.n_lost;
-	a->counts.n_not_exported += j->counts.n_not_exported;
-	a->counts.kept_since_s = j->counts.kept_since_s;
-	if (j->err.code != 0 && strcmp(j->err.text, a->problem) != 0) {
-		log_error("audit-not-written", "text=\"%s\"", j->err.text);
-		memcpy(a->problem, j->err.text, sizeof a->problem);
+	struct audit_task *task = (struct audit_task *)work;
+	struct audit *a = task->audit;
+	a->counts.n_written += task->counts.n_written;
+	a->counts.n_lost += task->counts.n_lost;
+	a->counts.n_not_exported += task->counts.n_not_exported;
+	a->counts.n_archived += task->counts.n_archived;
+	a->counts.n_not_archived += task->counts.n_not_archived;
+	a->counts.kept_since_s = task->counts.kept_since_s;
+	if (task->err.code != 0 && strcmp(task->err.text, a->problem) != 0) {
+		log_error("audit-not-written", "text=\"%s\"", task->err.text);
+		memcpy(a->problem, task->err.text, sizeof a->problem);
 	}
+	task->on_done(task);
+	a->n_jobs--;
+	end_if_idle(a);
+}
+
+void audit_submit(struct audit *a, struct audit_task *task)
+{
+	task->audit = a;
+	task->work = (struct work){ .run = run_task, .on_done = on_task_done };
+	a->n_jobs++;
+	workers_submit(a->workers, &task->work);
+}
+
+static void on_job_done(struct audit_task *task)
+{
+	struct job *j = (struct job *)task;
+	task->audit->n_waiting[j->share[0] != '\0'] -= j->after.n + j->n_notes;
 	if (j->on_page != nullptr)
 		j->on_page(j->page.lines != nullptr ? &j->page : nullptr, j->user);
 	memory_free(j->page.lines);
@@ -200,18 +199,13 @@ static void on_done(struct work *work)
 	change_list_fini(&j->after);
 	json_decref(j->members);
 	memory_free(j);
-	a->n_jobs--;
-	end_if_idle(a);
 }
 
-static void submit_job(struct audit *a, struct job *j, void (*run)(struct work *w))
+static void submit_job(struct audit *a, struct job *j, void (*run)(struct audit_task *task, struct audit_files *files))
 {
-	j->audit = a;
-	j->run = run;
-	j->work = (struct work){ .run = run_job, .on_done = on_done };
-	a->n_jobs++;
+	j->task = (struct audit_task){ .run = run, .on_done = on_job_done };
 	a->n_waiting[j->share[0] != '\0'] += j->after.n + j->n_notes;
-	workers_submit(a->workers, &j->work);
+	audit_submit(a, &j->task);
 }
 
 // Creates a job that writes records. If the queue is full or memory is short, counts the records as lost and returns
@@ -306,6 +300,11 @@ struct audit_counts audit_counts(const struct audit *a)
 	return a->counts;
 }
 
+void audit_count_not_archived(struct audit *a, uint32_t n_lines)
+{
+	a->counts.n_not_archived += n_lines;
+}
+
 int audit_create(uv_loop_t *loop, const struct audit_config *config, const char *data_dir, uint64_t manager,
                  struct audit **ret_audit)
 {
@@ -315,7 +314,6 @@ int audit_create(uv_loop_t *loop, const struct audit_config *config, const char 
 		memory_free(a);
 		return ERR_NO_MEMORY;
 	}
-	a->config = *config;
 	a->manager = manager;
 	audit_files_init(&a->files, config, data_dir);
 	*ret_audit = a;

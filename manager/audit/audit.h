@@ -12,6 +12,7 @@
 #include <jansson.h>
 #include <uv.h>
 
+#include "common/io/os/workers.h"
 #include "common/wire/message.h"
 #include "manager/audit/audit_config.h"
 
@@ -21,6 +22,8 @@
 enum audit_series_kind {
 	AUDIT_RECORD, // changes, and readings of secrets by operators
 	AUDIT_ACCESS, // refusals, and the keys that muxes and agents get when they subscribe
+	AUDIT_EVENT_LOG, // this and the next one are the archive (archive.h). Their numbers go over the wire
+	AUDIT_PORT_LOG,
 	AUDIT_SERIES,
 };
 
@@ -67,7 +70,26 @@ struct audit_counts {
 	uint64_t n_written; // records
 	uint64_t n_lost; // not written: there were too many, or the disk refused
 	uint64_t n_not_exported; // the file of the configuration refused
+	uint64_t n_archived; // lines of the archive
+	uint64_t n_not_archived;
 	uint64_t kept_since_s; // as series_set_kept_since_s, of the changes
 };
 
 struct audit_counts audit_counts(const struct audit *a);
+void audit_count_not_archived(struct audit *a, uint32_t n_lines);
+
+struct audit_files;
+
+// Work with the record's files. Tasks run in the order in which they were submitted.
+struct audit_task {
+	struct work work;
+	struct audit *audit;
+	// Runs on the record's thread, and may be NULL. `files` is NULL if memory is too short to open them.
+	void (*run)(struct audit_task *task, struct audit_files *files);
+	void (*on_done)(struct audit_task *task); // runs on the loop's thread, and may free the task
+	struct audit_counts counts; // are added to the record's
+	struct error err; // is logged
+};
+
+// Queues a task, of which the caller has set `run` and `on_done`, and zeroed the rest.
+void audit_submit(struct audit *a, struct audit_task *task);

@@ -4,35 +4,43 @@
 
 #include "common/base/memory.h"
 #include "common/base/scope.h"
+#include "common/base/unicode.h"
 #include "common/io/os/utc.h"
 
+#define PORTS_MAX_AGE_S (366 * 86400ull) // the most that snat.log_s allows, which holds until the setting is known
 #define WHO_START "\",\"who\":\""
 
 static const struct {
 	const char *name;
-	uint32_t n_quarters; // its room, in quarters of max_mb
+	uint32_t n_quarters; // its room, in quarters of max_mb or archive_mb
+	bool is_archive;
 } kinds[AUDIT_SERIES] = {
-	[AUDIT_RECORD] = { "record", 3 },
-	[AUDIT_ACCESS] = { "access", 1 },
+	[AUDIT_RECORD] = { "record", 3, false },
+	[AUDIT_ACCESS] = { "access", 1, false },
+	[AUDIT_EVENT_LOG] = { "events", 1, true },
+	[AUDIT_PORT_LOG] = { "ports", 3, true },
 };
 
 void audit_files_init(struct audit_files *f, const struct audit_config *config, const char *data_dir)
 {
 	const uint64_t quarter = (uint64_t)(config->max_mb != 0 ? config->max_mb : AUDIT_DEFAULT_MB) << 18;
+	const uint64_t archive_quarter = (uint64_t)(config->archive_mb != 0 ? config->archive_mb : AUDIT_DEFAULT_MB) << 18;
 	const uint64_t max_age_s = (config->max_days != 0 ? config->max_days : AUDIT_DEFAULT_DAYS) * 86400ull;
-	*f = (struct audit_files){};
+	*f = (struct audit_files){ .export.config = *config };
 	text_format(f->dir, sizeof f->dir, "%s/audit", data_dir);
 	for (int kind = 0; kind < AUDIT_SERIES; kind++)
 		f->sets[kind] = (struct series_set){ .dir = f->dir,
 			                                 .name = kinds[kind].name,
-			                                 .max_bytes = kinds[kind].n_quarters * quarter,
-			                                 .max_age_s = max_age_s };
+			                                 .max_bytes = kinds[kind].n_quarters *
+			                                              (kinds[kind].is_archive ? archive_quarter : quarter),
+			                                 .max_age_s = kind == AUDIT_PORT_LOG ? PORTS_MAX_AGE_S : max_age_s };
 }
 
 void audit_files_fini(struct audit_files *f)
 {
 	for (int kind = 0; kind < AUDIT_SERIES; kind++)
 		series_set_fini(&f->sets[kind]);
+	audit_chains_fini(&f->chains);
 }
 
 static bool is_later(struct audit_place a, struct audit_place b)
@@ -79,7 +87,19 @@ int audit_files_open(struct audit_files *f, uint64_t now_s)
 void audit_files_prune(struct audit_files *f, uint64_t now_s)
 {
 	for (int kind = 0; kind < AUDIT_SERIES; kind++)
-		series_set_prune(&f->sets[kind], now_s);
+		if (!kinds[kind].is_archive)
+			series_set_prune(&f->sets[kind], now_s);
+}
+
+json_t *audit_make_text(const char *text)
+{
+	char plain[ERROR_TEXT_BYTES];
+	json_t *string = json_string(text);
+	if (string != nullptr)
+		return string;
+	text_format(plain, sizeof plain, "%s", text);
+	unicode_repair(plain);
+	return json_string(plain);
 }
 
 // ---- reading ----
@@ -114,9 +134,12 @@ void audit_files_read(const struct audit_files *f, struct audit_page *page)
 	page->lines = memory_array(SERIES_PAGE_BYTES + 1, 1);
 	if (page->lines == nullptr)
 		return;
-	struct series_reader r = {
-		.is_wanted = is_wanted, .user = &filter, .file = page->file, .offset = page->offset, .lines = page->lines
-	};
+	struct series_reader r = { .is_wanted = is_wanted,
+		                       .user = &filter,
+		                       .expand = audit_chains_expand,
+		                       .file = page->file,
+		                       .offset = page->offset,
+		                       .lines = page->lines };
 	uint32_t kind = page->series >> 31;
 	uint32_t share_id = page->series & INT32_MAX;
 	page->more = series_set_read(&f->sets[kind], &share_id, &r);

@@ -8,6 +8,8 @@
 
 #include "common/io/record/series_set.h"
 #include "manager/audit/audit.h"
+#include "manager/audit/audit_chain.h"
+#include "manager/audit/audit_export.h"
 #include "manager/audit/audit_key.h"
 
 struct audit_files {
@@ -15,6 +17,8 @@ struct audit_files {
 	bool is_open;
 	struct series_set sets[AUDIT_SERIES];
 	struct audit_place last[AUDIT_SERIES]; // the latest that any share had at the start
+	struct audit_chains chains;
+	struct audit_export export;
 };
 
 // Initializes *f from the configuration, without touching any file. *f must not be moved afterwards.
@@ -29,8 +33,11 @@ NODISCARD int audit_files_open(struct audit_files *f, uint64_t now_s);
 bool audit_files_has(const struct audit_files *f, enum audit_series_kind kind, const struct series_share *share,
                      struct audit_place place);
 
-// Deletes the files that are too old or exceed the size limit.
+// Deletes the audit record's files that are too old or exceed the size limit.
 void audit_files_prune(struct audit_files *f, uint64_t now_s);
+
+// Makes a JSON string. Peers choose some of the texts, so invalid UTF-8 is repaired instead of losing the line.
+json_t *audit_make_text(const char *text);
 
 // Fills in the page that follows the request's position. page->lines is NULL afterwards if out of memory.
 void audit_files_read(const struct audit_files *f, struct audit_page *page);

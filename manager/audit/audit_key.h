@@ -6,6 +6,7 @@
 #include "common/wire/message.h"
 
 #define AUDIT_TIME_START "{\"time\":\""
+#define AUDIT_TIME_CHARS 24
 #define AUDIT_ENTRY_START ",\"entry\":"
 #define AUDIT_HEAD_BYTES 400 // of a line, up to the end of "item"
 #define AUDIT_NO_ENTRY UINT64_MAX
@@ -15,6 +16,9 @@ struct audit_place {
 	uint64_t entry;
 	uint64_t item;
 };
+
+// Returns the number that follows `start` in the head of the line, or `otherwise` if there is none.
+uint64_t audit_find_number(const char *line, const char *start, uint64_t otherwise);
 
 // Returns the line's place in the Raft log. It reads only the head of the line, which may be damaged.
 struct audit_place audit_place_of(const char *line);

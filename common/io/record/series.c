@@ -7,13 +7,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/scoped.h"
 
 #define DAY_S 86400u
+#define SHORT_LINE_BYTES 4096 // a page ends when it may have no room for such a line
+#define OFFSET_BITS 36
 #define SCAN_BYTES (16u << 20) // the most that one page scans, so that writing does not wait long
 
 static const char *path_of(const struct series *s, uint64_t number, char *buf)
@@ -71,8 +75,10 @@ void series_drop_first(struct series *s)
 {
 	char path[PATH_MAX];
 	struct stat facts;
-	if (stat(path_of(s, s->first, path), &facts) == 0)
+	if (stat(path_of(s, s->first, path), &facts) == 0) {
 		s->n_bytes -= (uint64_t)facts.st_size < s->n_bytes ? (uint64_t)facts.st_size : s->n_bytes;
+		s->dropped_until_s = (uint64_t)facts.st_mtime;
+	}
 	(void)unlink(path);
 	if (++s->first > s->last)
 		s->n_bytes = 0;
@@ -85,20 +91,24 @@ uint64_t series_first_time_s(const struct series *s)
 	return stat(path_of(s, s->first, path), &facts) == 0 ? (uint64_t)facts.st_mtime : 0;
 }
 
-void series_prune(struct series *s, uint64_t now_s)
+uint64_t series_prune(struct series *s, uint64_t now_s)
 {
 	char path[PATH_MAX];
 	uint64_t kept = s->last + 1;
+	uint64_t expired_s = 0;
 	s->n_bytes = 0;
 	for (struct stat facts; kept > s->first && kept > 1; kept--) {
 		if (stat(path_of(s, kept - 1, path), &facts) != 0)
 			continue;
-		if ((uint64_t)facts.st_mtime + s->max_age_s < now_s)
+		if ((uint64_t)facts.st_mtime + s->max_age_s < now_s) {
+			expired_s = (uint64_t)facts.st_mtime;
 			break;
+		}
 		s->n_bytes += (uint64_t)facts.st_size;
 	}
 	for (; s->first != 0 && s->first < kept; s->first++)
 		(void)unlink(path_of(s, s->first, path));
+	return expired_s;
 }
 
 static int write_all(int fd, const char *bytes, size_t n)
@@ -113,17 +123,25 @@ static int write_all(int fd, const char *bytes, size_t n)
 	return 0;
 }
 
+bool series_is_due(const struct series *s, size_t n, uint64_t now_s)
+{
+	const bool is_full = s->last_bytes > 0 && s->last_bytes + n > s->file_bytes;
+	return s->last == 0 || s->first > s->last || is_full || s->last_day != now_s / DAY_S;
+}
+
 int series_append(struct series *s, const char *lines, size_t n, bool syncs, uint64_t now_s, struct error *err)
 {
 	char path[PATH_MAX];
-	const bool is_full = s->last_bytes > 0 && s->last_bytes + n > s->file_bytes;
-	if (s->last == 0 || s->first > s->last || is_full || s->last_day != now_s / DAY_S) {
-		(void)mkdir(s->dir, 0700);
+	if (series_is_due(s, n, now_s)) {
 		s->last++;
 		s->first = s->first != 0 ? s->first : s->last;
 		s->last_bytes = 0;
 		s->last_day = now_s / DAY_S;
 	}
+	if (s->last_bytes == 0)
+		(void)mkdir(s->dir, 0700);
+	if (!syncs && s->first_unsynced == 0)
+		s->first_unsynced = s->last;
 	const int fd = open(path_of(s, s->last, path), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
@@ -139,6 +157,27 @@ int series_append(struct series *s, const char *lines, size_t n, bool syncs, uin
 	(void)futimens(fd, (struct timespec[]){ { .tv_nsec = UTIME_OMIT }, { .tv_sec = (time_t)now_s } });
 	close(fd);
 	return reason == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
+}
+
+bool series_sync(struct series *s)
+{
+	for (; s->first_unsynced != 0 && s->first_unsynced <= s->last; s->first_unsynced++) {
+		SCOPED_PTR(fclose) FILE *file = open_file(s, s->first_unsynced);
+		if (file != nullptr && fdatasync(fileno(file)) != 0)
+			return false;
+	}
+	s->first_unsynced = 0;
+	return true;
+}
+
+char *series_get_line(const struct series *s, uint64_t number, uint64_t offset)
+{
+	SCOPED_PTR(fclose) FILE *file = open_file(s, number);
+	SCOPED_PTR(free) char *line = nullptr;
+	size_t size = 0;
+	if (file == nullptr || fseeko(file, (off_t)offset, SEEK_SET) != 0 || getline(&line, &size, file) <= 0)
+		return nullptr;
+	return TAKE(line);
 }
 
 bool series_find_last(const struct series *s, const char *text, char *buf, size_t size)
@@ -164,27 +203,38 @@ bool series_find_last(const struct series *s, const char *text, char *buf, size_
 
 static bool is_page_finished(const struct series_reader *r)
 {
-	return r->n_taken >= SERIES_PAGE_BYTES || r->n_scanned >= SCAN_BYTES;
+	return r->n_taken + SHORT_LINE_BYTES > SERIES_PAGE_BYTES || r->n_scanned >= SCAN_BYTES;
 }
 
-static void read_file(struct series_reader *r, FILE *file)
+// Copies a line into the page, without its first n_sent bytes. Returns how many of its bytes have then been sent, or 0
+// if all have.
+static size_t take_line(const struct series *s, struct series_reader *r, const char *line, size_t n_sent)
 {
-	char *line = nullptr;
+	SCOPED_PTR(free) char *expanded = r->expand != nullptr ? r->expand(s, line) : nullptr;
+	const char *text = expanded != nullptr ? expanded : line;
+	const size_t n = strlen(text);
+	n_sent = MIN(n_sent, n - 1);
+	const size_t n_fitting = MIN(n - n_sent, SERIES_PAGE_BYTES - r->n_taken);
+	memcpy(r->lines + r->n_taken, text + n_sent, n_fitting);
+	r->n_taken += n_fitting;
+	return n_sent + n_fitting < n ? n_sent + n_fitting : 0;
+}
+
+static void read_file(const struct series *s, struct series_reader *r, FILE *file)
+{
+	SCOPED_PTR(free) char *line = nullptr;
 	size_t size = 0;
-	ssize_t n = 0;
-	bool goes_on = r->offset > 0 && fseeko(file, (off_t)r->offset - 1, SEEK_SET) == 0 && getc(file) != '\n';
-	while (!is_page_finished(r) && (n = getline(&line, &size, file)) > 0) {
-		size_t n_used = (size_t)n;
-		if (line[n - 1] == '\n' && strlen(line) == n_used && (goes_on || r->is_wanted(line, n_used, r->user))) {
-			n_used = n_used < SERIES_PAGE_BYTES - r->n_taken ? n_used : SERIES_PAGE_BYTES - r->n_taken;
-			memcpy(r->lines + r->n_taken, line, n_used);
-			r->n_taken += n_used;
-		}
-		goes_on = false;
-		r->offset += n_used;
-		r->n_scanned += n_used;
+	size_t n_sent = r->offset >> OFFSET_BITS;
+	r->offset &= (1ull << OFFSET_BITS) - 1;
+	if (fseeko(file, (off_t)r->offset, SEEK_SET) != 0)
+		return;
+	for (ssize_t n; !is_page_finished(r) && (n = getline(&line, &size, file)) > 0;) {
+		const bool is_whole = line[n - 1] == '\n' && strlen(line) == (size_t)n;
+		const bool is_wanted = is_whole && (n_sent > 0 || r->is_wanted(line, (size_t)n, r->user));
+		n_sent = is_wanted ? take_line(s, r, line, n_sent) : 0;
+		r->offset += n_sent > 0 ? (uint64_t)n_sent << OFFSET_BITS : (uint64_t)n;
+		r->n_scanned += (size_t)n;
 	}
-	free(line);
 }
 
 bool series_read(const struct series *s, struct series_reader *r)
@@ -197,7 +247,7 @@ bool series_read(const struct series *s, struct series_reader *r)
 		SCOPED_PTR(fclose) FILE *file = open_file(s, r->file);
 		if (file == nullptr || (fstat(fileno(file), &facts) == 0 && (uint64_t)facts.st_mtime < r->since_s))
 			continue;
-		read_file(r, file);
+		read_file(s, r, file);
 		if (is_page_finished(r))
 			return true;
 	}

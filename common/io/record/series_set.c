@@ -31,10 +31,15 @@ static int compare_id(const void *key, const void *item)
 }
 
 // Two names with the same hash get the same share.
-struct series_share *series_set_share(struct series_set *set, const char *name)
+uint32_t series_share_id(const char *name)
 {
 	static const uint8_t key[SIPHASH_KEY_BYTES];
-	const uint32_t id = name[0] == '\0' ? 0 : 1 + (uint32_t)(siphash24(key, name, strlen(name)) % INT32_MAX);
+	return name[0] == '\0' ? 0 : 1 + (uint32_t)(siphash24(key, name, strlen(name)) % INT32_MAX);
+}
+
+struct series_share *series_set_share(struct series_set *set, const char *name)
+{
+	const uint32_t id = series_share_id(name);
 	bool is_there;
 	const uint32_t i = sorted_find(&id, set->shares, set->n, sizeof *set->shares, compare_id, &is_there);
 	if (is_there)
@@ -96,6 +101,7 @@ static void shrink_to_limit(struct series_set *set)
 			return; // the last line of the main series stays, however long it is
 		set->n_bytes -= s->n_bytes;
 		series_drop_first(s);
+		set->n_dropped++;
 		set->n_bytes += s->n_bytes;
 	}
 }
@@ -113,11 +119,28 @@ int series_set_append(struct series_set *set, struct series_share *share, const 
 	return 0;
 }
 
+bool series_set_sync(struct series_set *set)
+{
+	bool is_synced = true;
+	for (uint32_t i = 0; i < set->n; i++)
+		is_synced &= series_sync(&set->shares[i]->series);
+	return is_synced;
+}
+
+void series_set_limit_age(struct series_set *set, uint64_t max_age_s)
+{
+	set->max_age_s = max_age_s;
+	for (uint32_t i = 0; i < set->n; i++)
+		set->shares[i]->series.max_age_s = max_age_s;
+}
+
 void series_set_prune(struct series_set *set, uint64_t now_s)
 {
 	set->n_bytes = 0;
 	for (uint32_t i = 0; i < set->n; i++) {
-		series_prune(&set->shares[i]->series, now_s);
+		const uint64_t expired_s = series_prune(&set->shares[i]->series, now_s);
+		if (expired_s != 0 && expired_s >= set->expired_until_s)
+			set->expired_until_s = expired_s + 1;
 		set->n_bytes += set->shares[i]->series.n_bytes;
 	}
 	shrink_to_limit(set);
@@ -133,11 +156,19 @@ uint64_t series_set_kept_since_s(const struct series_set *set)
 
 // ---- reading ----
 
+static bool is_share_wanted(const struct series_reader *r, uint32_t id)
+{
+	for (uint32_t i = 0; i < r->n_share_ids; i++)
+		if (r->share_ids[i] == id)
+			return true;
+	return r->n_share_ids == 0;
+}
+
 bool series_set_read(const struct series_set *set, uint32_t *share_id, struct series_reader *r)
 {
 	for (uint32_t i = 0; i < set->n; i++) {
 		const struct series_share *share = set->shares[i];
-		if (share->id < *share_id)
+		if (share->id < *share_id || !is_share_wanted(r, share->id))
 			continue;
 		if (share->id > *share_id)
 			r->file = r->offset = 0;

@@ -11,7 +11,7 @@
 struct series_share {
 	uint32_t id; // 0: the main series; else a hash of its name, so that a reader's position outlasts new shares
 	struct series series;
-	uint64_t mark[2]; // for the set's owner; at first 0
+	uint64_t mark[3]; // for the set's owner; at first 0
 	char dir[];
 };
 
@@ -23,6 +23,8 @@ struct series_set {
 	uint64_t max_age_s;
 	bool is_open;
 	uint64_t n_bytes;
+	uint64_t n_dropped; // files that were deleted for lack of room
+	uint64_t expired_until_s; // the newest file that was deleted for its age was written before. Its owner may clear it
 	uint32_t n;
 	uint32_t capacity;
 	struct series_share **shares; // ascending by id
@@ -34,6 +36,8 @@ void series_set_fini(struct series_set *set);
 // Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int series_set_open(struct series_set *set, uint64_t now_s);
 
+uint32_t series_share_id(const char *name);
+
 // Returns the share of this name, and creates it if it is new. The name must be fit for a file's name, and "" stands
 // for the main series. Returns NULL if out of memory.
 struct series_share *series_set_share(struct series_set *set, const char *name);
@@ -42,6 +46,12 @@ struct series_share *series_set_share(struct series_set *set, const char *name);
 // closes a file, so pass many lines at once. Returns ERR_IO and appends nothing if the write fails.
 NODISCARD int series_set_append(struct series_set *set, struct series_share *share, const char *lines, size_t n,
                                 bool syncs, uint64_t now_s, struct error *err);
+
+// Writes all appended lines through to the disk. Returns false if that fails.
+bool series_set_sync(struct series_set *set);
+
+// Changes the age at which series_set_prune deletes a file.
+void series_set_limit_age(struct series_set *set, uint64_t max_age_s);
 
 // Deletes the files that are too old or exceed the size limit. A quiet set needs this call now and then.
 void series_set_prune(struct series_set *set, uint64_t now_s);

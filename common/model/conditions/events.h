@@ -7,6 +7,8 @@
 #define STATE_EVENTS(X) \
 	X(VIP_APPLIED, "vip-applied", ADDRESS, "VIP", "its sizes before and after, or its tenant if it is new") \
 	X(VIP_DELETED, "vip-deleted", ADDRESS, "VIP", "its tenant and sizes") \
+	X(TRANSACTION_APPLIED, "transaction-applied", NONE, "\"version 57\"", \
+	  "how many objects a [large change](#summaries) has applied and deleted") \
 	X(GROUP_APPLIED, "group-applied", QUALIFIED, "TENANT/NAME", \
 	  "the security group's number of rules, before and after") \
 	X(GROUP_DELETED, "group-deleted", QUALIFIED, "TENANT/NAME", "the number of rules that it had") \

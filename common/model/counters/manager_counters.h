@@ -127,6 +127,8 @@
 	X(issuer_replacing, GAUGE, "1 while the issuer is being replaced, and the old one is still accepted.") \
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_span_us, GAUGE, "How long the audit record lasts once it has filled audit.max_mb. 0 while it has room.") \
+	X(archive_lines, COUNTER, "Events and changes of ports' holders that were written to the archive.") \
+	X(archive_lost, COUNTER, "Events and changes of ports' holders that could not be written to the archive.") \
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
 	X(muxes_unguarded, GAUGE, "Always 0, since agents guard the link-local sources of every mux.") \

@@ -254,6 +254,7 @@ static int take_leases(struct leases_reply *all, const struct leases_reply *part
 {
 	int code = 0;
 	all->log_since_ms = part->log_since_ms;
+	all->has_archive = part->has_archive;
 	for (uint32_t i = 0; code == 0 && i < part->leases.n; i++)
 		code = lease_list_append(&all->leases, &part->leases.items[i]);
 	if (code != 0 || part->n_pools == 0)
@@ -341,6 +342,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 static bool may_change(const struct client *c, const struct message *m)
 {
 	switch ((int)m->type) {
+	case MESSAGE_ARCHIVE_REQUEST:
 	case MESSAGE_CLUSTER_REQUEST:
 	case MESSAGE_CONNECTIONS_REQUEST:
 	case MESSAGE_FINDINGS_REQUEST:

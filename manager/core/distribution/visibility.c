@@ -163,6 +163,8 @@ bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 		return true;
 	if (e->tenant[0] != '\0' && !has_tenant(s, e->tenant))
 		return false;
+	if (event_is(e, EVENT_TRANSACTION_APPLIED))
+		return e->tenant[0] != '\0';
 	const struct event_object o = event_object_of(e);
 	if (o.kind == EVENT_OBJECT_QUALIFIED)
 		return has_tenant(s, o.tenant);

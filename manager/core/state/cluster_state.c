@@ -66,6 +66,8 @@ void apply_result_fini(struct apply_result *r)
 {
 	memory_free(r->outcomes.items);
 	r->outcomes = (struct snat_outcome_list){ 0 };
+	event_list_fini(&r->events);
+	memory_free(TAKE(r->port_uses).items);
 	event_list_fini(&r->omitted_events);
 	touched_list_fini(&r->unprobed);
 	change_list_fini(&r->before);
@@ -97,6 +99,7 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 int cluster_state_replace(struct cluster_state *s, struct change *c)
 {
 	const bool is_dip = c->key.kind == OBJECT_DIP;
+	TRY(port_watch_note(s, c));
 	if (audiences_note(s, c) != 0 || (is_dip && lease_digests_count_dip(s, &c->key.addr, -1) != 0))
 		return ERR_NO_MEMORY;
 	count_needs(s, &c->key, -1);
@@ -321,9 +324,8 @@ static void apply_ops(struct cluster_state *s, const struct snat_op_list *ops, s
 static int append_events(struct cluster_state *s, const struct event_list *of_leader, const struct progress *p,
                          struct event_list *omitted)
 {
-	if (events_append_changes(&s->events, &s->store, &p->author, &p->undo, p->now_ms, omitted) != 0)
+	if (events_append_changes(&s->events, &s->store, &p->author, &p->undo, &p->events, p->now_ms, omitted) != 0)
 		return ERR_NO_MEMORY;
-	events_append_list(&s->events, &s->store, &p->author, &p->events, p->now_ms, omitted);
 	events_append_list(&s->events, &s->store, &p->author, of_leader, p->now_ms, NULL);
 	return 0;
 }
@@ -388,6 +390,7 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	r->lease_version = s->snat.version;
 	if (s->snat.is_broken)
 		return ERR_NO_MEMORY;
+	TRY(port_watch_collect(s, r->leases_changed, &r->port_uses));
 	return r->leases_changed ? lease_digests_follow(s, s->snat.version - 1) : 0;
 }
 
@@ -474,6 +477,8 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	struct progress p = { .now_ms = snat_state_clock(&s->snat, command->time_ms), .terms = &command->terms };
 	struct apply_result result = { 0 };
 	audiences_begin(&s->audiences);
+	s->ports.is_on = !s->is_prediction;
+	s->events.copies = &result.events;
 	staging_expire(&s->staged, p.now_ms);
 	vip_versions_expire(&s->versions, p.now_ms);
 	topics_expire(&s->audiences.topics, p.now_ms);
@@ -495,6 +500,8 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	else
 		apply_result_fini(&result);
 	audiences_end(&s->audiences);
+	port_watch_fini(&s->ports);
+	s->events.copies = nullptr;
 	progress_fini(&p);
 	return code;
 }

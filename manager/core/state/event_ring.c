@@ -63,6 +63,8 @@ static void append_event(struct event_ring *r, const struct cluster_event *e, ui
 	item->time_ms = time_ms;
 	item->what[sizeof item->what - 1] = item->object[sizeof item->object - 1] = '\0';
 	item->cause[sizeof item->cause - 1] = '\0';
+	if (r->copies != nullptr && event_list_append(r->copies, item) != 0)
+		r->copies = nullptr; // the reader notices the missing numbers
 	r->places[r->n++] = (struct event_place){ .tenant = tenant, .item_idx = item_idx };
 	for (uint32_t i = 0; tenant != 0 && i < r->n; i++)
 		r->places[i].n_of_tenant += r->places[i].tenant == tenant;

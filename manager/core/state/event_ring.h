@@ -15,6 +15,7 @@ struct event_ring {
 	uint32_t n; // that are kept
 	struct event_place *places; // oldest first
 	struct cluster_event *items;
+	struct event_list *copies; // gets each appended event, since one command may raise more than fit; may be NULL
 };
 
 // Allocates an empty ring. Returns ERR_NO_MEMORY if out of memory.

@@ -1,4 +1,4 @@
-// Writes the server's audit record (manager/audit/audit.h), and answers `anantactl audit`.
+// Writes the server's audit record (manager/audit/audit.h) and its archive, and answers requests for their pages.
 #include "manager/io/peers/audit_service.h"
 
 #include <string.h>
@@ -11,23 +11,30 @@
 #include "common/model/value_text.h"
 #include "manager/core/clock/clock_record.h"
 #include "manager/core/trust/share.h"
+#include "manager/io/peers/archive_feed.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/snat_stats.h"
 
 #define PRUNE_MS (3600 * 1000ull)
-#define READINGS_MAX 16 // that wait
+#define READINGS_MAX 16 // that wait, of operators and viewers, and again of all tenants
+#define READINGS_PER_TENANT 4
 
 struct audit_reading {
 	struct audit_reading *next;
 	struct server *server;
 	struct peer *peer; // NULL: gone
 	uint64_t request_id;
+	uint64_t time_ms; // of the state when the reading began
+	bool is_of_tenant;
+	struct identity who;
 };
 
 struct audit_service {
 	struct audit *record;
+	struct archive_feed feed;
 	struct token_bucket refusals; // that may be written
 	uint64_t n_left_out; // of those, since the last line that says so
 	uint64_t prune_ms; // by the loop's clock
@@ -37,7 +44,9 @@ struct audit_service {
 static int init(struct server *s)
 {
 	token_bucket_init(&s->audit->refusals, SERVER_REFUSALS_PER_S, SERVER_REFUSALS_BURST, server_now());
-	return audit_create(s->loop, &s->config.audit, s->config.data_dir, s->config.id, &s->audit->record);
+	TRY(audit_create(s->loop, &s->config.audit, s->config.data_dir, s->config.id, &s->audit->record));
+	s->audit->feed.archive = archive_create(s->audit->record, s->config.id);
+	return s->audit->feed.archive != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
 // Returns the name of the series for an identity's records, or NULL if it has none of its own. `buf` has
@@ -131,6 +140,8 @@ static void tick(struct server *s)
 		}
 	}
 	if (uv_now(s->loop) >= s->audit->prune_ms) {
+		if (s->audit->prune_ms != 0 && s->machine.state.store.version != 0) // at the start, the settings may be stale
+			archive_prune(s->audit->feed.archive, s->machine.state.store.settings.snat_log_s);
 		s->audit->prune_ms = uv_now(s->loop) + PRUNE_MS;
 		audit_prune(s->audit->record);
 	}
@@ -170,6 +181,21 @@ static json_t *name_members(const struct cluster_state *state, const struct chan
 	return names;
 }
 
+void audit_service_on_entry(struct server *s, const struct apply_result *result)
+{
+	archive_feed_on_entry(&s->audit->feed, &s->machine.state, result);
+}
+
+void audit_service_on_restored(struct server *s)
+{
+	archive_feed_on_restored(&s->audit->feed, &s->machine.state);
+}
+
+void audit_service_checkpoint(struct server *s)
+{
+	archive_checkpoint(s->audit->feed.archive, s->audit->feed.time_ms);
+}
+
 void audit_service_on_command(const struct authored_command *done, void *user)
 {
 	struct server *s = user;
@@ -179,6 +205,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 	const struct audit_author author = { command->time_ms, command->author, command->from,
 		                                 share_of(s, command->author, share), &command->caller };
 	SCOPED(event_list_fini) struct event_list notes = {};
+	audit_service_on_entry(s, done->result); // first, so that the export ends with the change itself
 	if (command->ops.n > 0)
 		add_revocations(&command->ops, &notes);
 	if (command->restore.is_last)
@@ -192,6 +219,24 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 
 // ---- queries ----
 
+static int send_page(const struct audit_reading *r, const struct audit_page *page)
+{
+	struct server *s = r->server;
+	const struct sight sight = peer_sight(r->peer);
+	SCOPED_MEMORY char *seen = r->is_of_tenant ? archive_feed_filter(&sight, page->kind, page->lines) : nullptr;
+	struct message m = { .type = MESSAGE_AUDIT_REPLY, .request_id = r->request_id, .audit = *page };
+	m.audit.lines = r->is_of_tenant ? seen : page->lines;
+	if (m.audit.lines == nullptr)
+		return ERR_NO_MEMORY;
+	if (page->kind != AUDIT_RECORD && !server_is_serving(s)) { // it may lag behind the leader
+		m.audit.gap_since_ms = page->gap_until_ms != 0 ? page->gap_since_ms : r->time_ms;
+		m.audit.gap_until_ms = UINT64_MAX;
+	}
+	m.uncertain_times = clock_record_get_uncertain(&s->machine.clock, server_clock_ms());
+	(void)conn_send(r->peer->conn, &m);
+	return 0;
+}
+
 static void on_page(const struct audit_page *page, void *user)
 {
 	struct audit_reading *r = user;
@@ -201,11 +246,7 @@ static void on_page(const struct audit_page *page, void *user)
 	while (*at != r)
 		at = &(*at)->next;
 	*at = r->next;
-	if (r->peer != nullptr && page != nullptr) {
-		struct message m = { .type = MESSAGE_AUDIT_REPLY, .request_id = r->request_id, .audit = *page };
-		m.uncertain_times = clock_record_get_uncertain(&s->machine.clock, server_clock_ms());
-		(void)conn_send(r->peer->conn, &m);
-	} else if (r->peer != nullptr) {
+	if (r->peer != nullptr && (page == nullptr || send_page(r, page) != 0)) {
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 		server_send_error(r->peer, r->request_id, &err);
 	}
@@ -213,24 +254,47 @@ static void on_page(const struct audit_page *page, void *user)
 	server_release(s);
 }
 
-static int begin_reading(struct peer *p, uint64_t request_id, const struct audit_page *request, struct error *err)
+static int check_room(const struct audit_reading *r, struct error *err)
+{
+	uint32_t n = 0;
+	uint32_t n_own = 0;
+	for (const struct audit_reading *other = r->server->audit->readings; other != nullptr; other = other->next) {
+		n += other->is_of_tenant == r->is_of_tenant;
+		n_own += r->is_of_tenant && identity_equal(&other->who, &r->who);
+	}
+	if (n < READINGS_MAX && n_own < READINGS_PER_TENANT)
+		return 0;
+	return error_because(err, REASON_BUSY,
+	                     "%u readings of the audit record are waiting, which is the limit; try again later",
+	                     n < READINGS_MAX ? n_own : n);
+}
+
+static int begin_reading(struct peer *p, uint64_t request_id, const struct audit_page *request, bool is_of_archive,
+                         struct error *err)
 {
 	struct server *s = p->server;
-	uint32_t n = 0;
-	for (const struct audit_reading *other = s->audit->readings; other != nullptr; other = other->next)
-		n++;
-	if (n == READINGS_MAX)
-		return error_because(err, REASON_BUSY,
-		                     "%u readings of the audit record are waiting, which is the limit; try again later", n);
-	if (request->since_ms > UINT32_MAX * 1000ull)
+	const struct sight sight = peer_sight(p);
+	const struct audit_reading reading = { .next = s->audit->readings,
+		                                   .server = s,
+		                                   .peer = p,
+		                                   .request_id = request_id,
+		                                   .time_ms = s->audit->feed.time_ms,
+		                                   .is_of_tenant = !sight_is_whole(&sight),
+		                                   .who = share_owner(&s->machine.state.store, &p->who) };
+	TRY(check_room(&reading, err));
+	const bool has_kind = is_of_archive ? request->kind >= AUDIT_EVENT_LOG && request->kind < AUDIT_SERIES
+	                                    : request->kind == AUDIT_RECORD;
+	if (!has_kind || request->since_ms > UINT32_MAX * 1000ull)
 		return error_set(err, ERR_INVALID, "the audit record has no such page");
-	struct audit_reading *r = memory_array(1, sizeof *r);
-	if (r == nullptr || audit_read(s->audit->record, request, on_page, r) != 0) {
-		memory_free(r);
+	SCOPED_MEMORY struct audit_reading *r = memory_copy(&reading, sizeof reading);
+	int code = ERR_NO_MEMORY;
+	if (r != nullptr && is_of_archive)
+		code = archive_read(s->audit->feed.archive, request, r->is_of_tenant ? sight.grant : nullptr, on_page, r);
+	else if (r != nullptr)
+		code = audit_read(s->audit->record, request, on_page, r);
+	if (code != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	}
-	*r = (struct audit_reading){ .next = s->audit->readings, .server = s, .peer = p, .request_id = request_id };
-	s->audit->readings = r;
+	s->audit->readings = TAKE(r);
 	s->n_open++;
 	return 0;
 }
@@ -238,7 +302,14 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 void audit_service_on_request(struct peer *p, uint64_t request_id, const struct audit_page *request)
 {
 	struct error err = {};
-	if (begin_reading(p, request_id, request, &err) != 0)
+	if (begin_reading(p, request_id, request, false, &err) != 0)
+		server_send_error(p, request_id, &err);
+}
+
+void audit_service_on_archive_request(struct peer *p, uint64_t request_id, const struct audit_page *request)
+{
+	struct error err = {};
+	if (begin_reading(p, request_id, request, true, &err) != 0)
 		server_send_error(p, request_id, &err);
 }
 
@@ -253,6 +324,8 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	const struct audit_counts counts = audit_counts(s->audit->record);
 	snat_stats_put(counters, n, "audit_records", counts.n_written);
+	snat_stats_put(counters, n, "archive_lines", counts.n_archived);
+	snat_stats_put(counters, n, "archive_lost", counts.n_not_archived);
 	snat_stats_put(counters, n, "audit_lost", counts.n_lost);
 	snat_stats_put(counters, n, "audit_not_exported", counts.n_not_exported);
 	const uint64_t now_s = server_clock_ms() / 1000;
@@ -262,6 +335,7 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 
 static void fini(struct server *s)
 {
+	archive_destroy(s->audit->feed.archive);
 	audit_destroy(s->audit->record);
 }
 

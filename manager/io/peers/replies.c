@@ -109,6 +109,7 @@ void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq
 	const struct event_ring *ring = &server_readable_state(p->server)->events;
 	struct message m = { .type = MESSAGE_EVENTS_REPLY, .request_id = request_id };
 	m.last_seq = ring->last_seq;
+	m.has_archive = true;
 	m.n_lost = event_ring_count_lost(ring, after_seq);
 	int code = 0;
 	const struct sight sight = peer_sight(p);

@@ -54,6 +54,7 @@ static void on_applied(const struct change_list *changes, const struct apply_res
 	struct server *s = user;
 	s->has_updates = true;
 	admission_on_applied(s, changes);
+	audit_service_on_entry(s, result);
 	if (s->replica == NULL) // what is read from the disk at start
 		return;
 	lineage_service_note_joining(s);
@@ -68,7 +69,17 @@ static int apply_timed(const struct replica_entry *entry, uint64_t *ret_version,
 {
 	struct machine *m = user;
 	((struct server *)m->user)->shares->apply_began = server_now();
-	return machine_callbacks(m).apply(entry, ret_version, err, m);
+	const int code = machine_callbacks(m).apply(entry, ret_version, err, m);
+	audit_service_on_entry(m->user, NULL);
+	return code;
+}
+
+// After a snapshot, a start no longer replays the earlier entries into the archive.
+static int freeze_archived(void *user)
+{
+	struct machine *m = user;
+	audit_service_checkpoint(m->user);
+	return machine_callbacks(m).freeze(m);
 }
 
 // A small command can be much work: a drain changes every VIP of its DIP.
@@ -86,6 +97,7 @@ static void on_restored(void *user)
 	struct server *s = user;
 	s->has_updates = s->is_other = true;
 	admission_on_restored(s);
+	audit_service_on_restored(s);
 }
 
 static void on_cluster_made(const struct error *err, uint64_t version, void *user)
@@ -234,6 +246,7 @@ static int start_replica(struct server *s, const struct server_start *start, str
 		.machine = machine_callbacks(&s->machine),
 	};
 	config.machine.apply = apply_timed;
+	config.machine.freeze = freeze_archived;
 	config.machine.on_leadership = on_leadership;
 	config.machine.on_read_barrier = on_read_barrier;
 	config.machine.on_bad_snapshot = on_bad_snapshot;

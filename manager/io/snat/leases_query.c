@@ -149,6 +149,7 @@ static bool send_slice(struct leases_query *q)
 {
 	struct snat_pool_status pools[SLICE_VIPS];
 	struct leases_reply reply = { .pools = pools,
+		                          .has_archive = true,
 		                          .log_since_ms = snat_state_log_since_ms(&q->peer->server->machine.state.snat) };
 	int code = q->is_in_log ? 0 : list_held(q, &reply);
 	if (code == 0 && q->is_in_log && (q->request.port != 0 || q->request.at_ms != 0))

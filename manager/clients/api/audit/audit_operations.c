@@ -39,6 +39,8 @@ static const struct shape shapes[] = {
 	  "entry?: integer (Of the Raft log.), item?: integer, version?: integer, what: string, object: string, "
 	  "member?: string (The private address that the object had at the time.), "
 	  "before?: any, after?: any, text?: string, "
+	  "diff?: any (What has changed, in place of `before` and `after`, if an earlier record that they need is gone.), "
+	  "base?: any, "
 	  "caller?: {id?: string, name?: string, person?: string, person_name?: string, "
 	  "gateway: string, address?: address} "
 	  "(Of a request through a gateway: the token, and the client's address as the gateway reports it.)}",

@@ -217,7 +217,8 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 {
 	const char *key;
 	json_t *member;
-	if (json_given(object, "vm_until") != nullptr) // the lease of a former VM names its own subject
+	// The lease of a former VM names its own subject, and so does a holder from the archive.
+	if (json_given(object, "vm_until") != nullptr || json_get_flag(object, "archived"))
 		return json_incref(object);
 	json_t *copy = json_object();
 	const bool is_audit_record = json_given(object, "who") != nullptr && json_given(object, "manager") != nullptr;

@@ -1,54 +1,16 @@
-#include <ctype.h>
 #include <string.h>
 
 #include "common/base/scope.h"
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
-#include "common/model/networks/network.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
-#include "manager/clients/api/events/events.h"
+#include "manager/clients/api/events/event_search.h"
 #include "manager/clients/api/names/name_lookup.h"
 #include "manager/clients/api/names/vm_lookup.h"
 
 enum { NAMED_ADDRESSES_MAX = 64 }; // names of VMs need not be unique
-
-struct event_filter {
-	const char *object; // NULL: any
-	const json_t *addresses; // of the VM or server that `object` names; may be NULL
-	char vip[MEMBER_TEXT_BYTES]; // "": any
-	uint64_t since_ms;
-};
-
-static bool is_part_of_word(char c)
-{
-	return isalnum((unsigned char)c) || c == '.' || c == '_' || c == '-';
-}
-
-// Returns true if the text contains the words as a whole: 203.0.113.1 is not in 203.0.113.10, and 2001:db8::1 is not in
-// 2001:db8::1:2.
-static bool has_words(const char *text, const char *words)
-{
-	const size_t n = strlen(words);
-	const bool is_ip6 = strchr(words, ':') != nullptr;
-	for (const char *at = strstr(text, words); n > 0 && at != nullptr; at = strstr(at + 1, words))
-		if ((at == text || !is_part_of_word(at[-1])) && !is_part_of_word(at[n]) &&
-		    !(is_ip6 && at[n] == ':' && isxdigit((unsigned char)at[n + 1])))
-			return true;
-	return false;
-}
-
-static struct event_filter read_filter(const json_t *args)
-{
-	struct event_filter f = { .object = json_string_value(json_object_get(args, "object")),
-		                      .addresses = json_object_get(args, "object_addresses") };
-	const struct ip_addr vip = json_get_addr(args, "vip");
-	if (!ip_addr_is_unspecified(&vip))
-		ip_addr_format(&vip, f.vip);
-	else // a stream compares ADDRESS%NETWORK
-		text_copy(f.vip, sizeof f.vip, json_get_text(args, "vip"));
-	return f;
-}
+enum { PAGE_EVENTS_MAX = 20000 }; // without a limit
 
 // Events name a VM or a backend by its address. So if `object` is such a name, this adds its addresses to the
 // arguments, where a stream finds them, too.
@@ -71,34 +33,6 @@ static int add_object_addresses(struct api_call *call, json_t *args)
 	return 0;
 }
 
-static bool has_object(const struct event_filter *f, const char *object)
-{
-	for (size_t i = 0; i < json_array_size(f->addresses); i++)
-		if (has_words(object, json_string_value(json_array_get(f->addresses, i))))
-			return true;
-	return f->object == nullptr || has_words(object, f->object);
-}
-
-static bool is_about(const struct event_filter *f, const char *object, const char *cause)
-{
-	return has_object(f, object) && (f->vip[0] == '\0' || has_words(object, f->vip) || has_words(cause, f->vip));
-}
-
-bool events_match(const json_t *event, const json_t *args)
-{
-	const struct event_filter f = read_filter(args);
-	return is_about(&f, json_get_text(event, "object"), json_get_text(event, "cause"));
-}
-
-static void keep_wanted(struct event_list *events, const struct event_filter *f)
-{
-	uint32_t n = 0;
-	for (const struct cluster_event *e = events->items; e != nullptr && e < events->items + events->n; e++)
-		if (e->time_ms >= f->since_ms && is_about(f, e->object, e->cause))
-			memmove(&events->items[n++], e, sizeof *e);
-	events->n = n;
-}
-
 static json_t *make_event(const struct cluster_event *e, const struct time_spans *uncertain)
 {
 	json_t *event = json_pack("{s:I, s:o, s:s, s:s, s:s}", "seq", (json_int_t)e->seq, "time",
@@ -107,17 +41,14 @@ static json_t *make_event(const struct cluster_event *e, const struct time_spans
 	return event;
 }
 
-static json_t *make_page(const struct message *reply, const json_t *args)
+static json_t *make_page(const struct message *reply, const struct event_search *search, uint64_t limit)
 {
 	const struct event_list *events = &reply->events;
 	uint64_t last_seq = reply->last_seq;
-	const bool has_tail = json_is_integer(json_object_get(args, "tail")) && json_get_text(args, "cursor")[0] == '\0';
-	const uint64_t tail = json_get_number(args, "tail");
-	const uint64_t limit = json_get_number(args, "limit");
-	uint64_t i = has_tail && tail < events->n ? events->n - tail : 0;
+	uint64_t i = search->wants_newest && search->n_wanted < events->n ? events->n - search->n_wanted : 0;
 	json_t *items = json_array();
 	char next[24] = "";
-	for (const uint64_t first = i; i < events->n && (limit == 0 || i - first < limit); i++)
+	for (const uint64_t first = i; i < events->n && i - first < limit; i++)
 		json_array_append_new(items, make_event(&events->items[i], &reply->uncertain_times));
 	if (i < events->n) {
 		last_seq = events->items[i].seq - 1;
@@ -131,26 +62,32 @@ static json_t *make_page(const struct message *reply, const json_t *args)
 static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	TRY(add_object_addresses(call, args));
-	struct event_filter filter = read_filter(args);
+	struct event_search search = { .filter = event_filter_read(args), .after = json_get_number(args, "after") };
 	const char *since = json_string_value(json_object_get(args, "since"));
 	const char *cursor = json_get_text(args, "cursor");
-	uint64_t after = json_get_number(args, "after");
+	const uint64_t limit = json_get_number(args, "limit") != 0 ? json_get_number(args, "limit") : PAGE_EVENTS_MAX;
+	const uint64_t tail = json_get_number(args, "tail");
 	struct error why = {};
-	struct message reply;
-	if (since != nullptr && utc_parse_past(since, clock_ms(CLOCK_REALTIME), &filter.since_ms, &why) != 0)
+	SCOPED(message_fini) struct message reply = {};
+	if (since != nullptr && utc_parse_past(since, clock_ms(CLOCK_REALTIME), &search.filter.since_ms, &why) != 0)
 		return api_refuse(call, "since: %s", why.text);
-	if (cursor[0] != '\0' && !text_parse_u64(cursor, 1, INT64_MAX, &after))
+	if (cursor[0] != '\0' && !text_parse_u64(cursor, 1, INT64_MAX, &search.after))
 		return api_refuse(call, "cursor: must be the `next` of a page of events");
-	const struct message request = { .type = MESSAGE_EVENTS_REQUEST, .after_seq = after };
+	search.wants_newest =
+		json_is_integer(json_object_get(args, "tail")) && cursor[0] == '\0' && tail <= PAGE_EVENTS_MAX;
+	search.n_wanted = search.wants_newest ? tail : limit + 1; // one more shows where the next page begins
+	const struct message request = { .type = MESSAGE_EVENTS_REQUEST, .after_seq = search.after };
 	TRY(client_request(call->client, &request, MESSAGE_EVENTS_REPLY, &reply, &call->err));
-	const uint64_t n_lost = after != 0 ? reply.n_lost : 0;
-	keep_wanted(&reply.events, &filter);
-	*ret_result = make_page(&reply, args);
+	json_auto_t *warnings = json_array();
+	TRY(event_search_run(&search, call, &reply, warnings));
+	const uint64_t n_lost = search.after != 0 ? reply.n_lost : 0;
+	*ret_result = make_page(&reply, &search, limit);
+	if (json_array_size(warnings) > 0)
+		json_object_set(*ret_result, "warnings", warnings);
 	if (since != nullptr)
-		uncertain_time_mark(*ret_result, &reply.uncertain_times, filter.since_ms, UINT64_MAX);
-	json_object_set_new(*ret_result, "gap", json_boolean(n_lost > 0 || after > reply.last_seq));
+		uncertain_time_mark(*ret_result, &reply.uncertain_times, search.filter.since_ms, UINT64_MAX);
+	json_object_set_new(*ret_result, "gap", json_boolean(n_lost > 0 || search.after > reply.last_seq));
 	json_object_set_new(*ret_result, "lost", json_integer((json_int_t)n_lost));
-	message_fini(&reply);
 	return 0;
 }
 
@@ -162,6 +99,7 @@ static const struct shape shapes[] = {
 	  "{items: [Event], next: string|null, last_seq: integer (the `after` that continues this list), "
 	  "gap: boolean (events are lost, or the site has not reached `after`, as after a restore), "
 	  "lost: integer (events since `after` that are no longer kept, whatever they were about), "
+	  "warnings?: [string] (about times whose events may be missing), "
 	  "time_uncertain?: UncertainTime (`since` may have selected the wrong events)}",
 	  "Events, oldest first." },
 	{ "UncertainTime", "{since: time|null (null: not known), until: time|null (null: it lasts)}",
@@ -177,14 +115,16 @@ static const struct operation operations[] = {
 		  ARG("since", ARG_TEXT, IN_QUERY, "Only events since this time, or of the last `90s`, `15m`, `2h` or `7d`."),
 		  ARG("vip", ARG_ADDRESS, IN_QUERY, "Only events whose object or cause names this VIP."),
 		  ARG("object", ARG_TEXT, IN_QUERY, "Only events whose object contains these whole words, or is this VM."),
-		  ARG("tail", ARG_NUMBER, IN_QUERY, "Only this many of the newest events that match."), ARGS_PAGE),
+		  ARG("tail", ARG_NUMBER, IN_QUERY, "Only this many of the newest events that match. Above 20,000, all."),
+		  ARGS_PAGE),
 	  .result = "EventPage", .is_shared = true, .is_stream = true, .run = list_events },
 	{ 0 },
 };
 
 const struct api_area events_area = {
 	.title = "Events",
-	.text = "The managers keep 1,000 events. A tenant sees those of its VIPs and groups, and those that say "
+	.text = "The managers keep events for 90 days by default. A tenant sees those of its VIPs and groups, and those "
+	        "that say "
 			"that one of its backends, or the host of one, has failed, is drained or is back.",
 	.operations = operations,
 	.shapes = shapes,

@@ -23,17 +23,18 @@ static int resolve_address(struct api_call *call, const char *text, struct ip_ad
 }
 
 // Returns the number of the last event that may concern an earlier holder of the address, or 0 if there is none. The
-// events of one command have the same time.
+// events of one command have the same time. A handover may also hide in a transaction, or among the archived events.
 static uint64_t find_handover(const struct event_list *events, const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	uint64_t seq = 0;
+	uint64_t seq = events->n > 0 ? events->items[0].seq - 1 : 0;
 	const struct cluster_event *release = nullptr;
 	ip_addr_format(addr, text);
 	for (uint32_t i = 0; i < events->n; i++) {
 		const struct cluster_event *e = &events->items[i];
 		const bool is_subject = strcmp(e->object, text) == 0;
-		if (is_subject && (event_is(e, EVENT_VIP_DELETED) || event_is(e, EVENT_DIP_DETACHED)))
+		if (event_is(e, EVENT_TRANSACTION_APPLIED) ||
+		    (is_subject && (event_is(e, EVENT_VIP_DELETED) || event_is(e, EVENT_DIP_DETACHED))))
 			release = e;
 		if (is_subject && event_is(e, EVENT_DIP_ATTACHED))
 			seq = e->seq - 1;

@@ -6,11 +6,13 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "common/model/value_text.h"
+#include "manager/clients/api/base/archive_walk.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/facts/vm_address.h"
 #include "manager/clients/api/plan/submit.h"
+#include "manager/clients/api/snat/snat_archive.h"
 #include "manager/core/state/addr_list.h"
 
 static json_t *make_lease(const struct store *state, const struct lease *lease)
@@ -79,7 +81,7 @@ static int refuse_outside(struct api_call *call, const struct node_info *host)
 {
 	return error_set(&call->err, ERR_INVALID,
 	                 "snat: this is the outside address of %s, whose blocks are not leased; `anantactl snat list` "
-	                 "shows their current holders, and `anantactl events` when DIPs were attached",
+	                 "shows their current holders",
 	                 host->name);
 }
 
@@ -184,7 +186,8 @@ static int compare_granted(const void *a, const void *b)
 // VM still has the DIP.
 static const struct former_dip *find_former_holder(const struct store *state, const struct lease *lease, uint64_t at_ms)
 {
-	const uint64_t until_ms = at_ms != 0 ? at_ms + 1 : lease->ended_ms;
+	const uint64_t until_ms =
+		at_ms != 0 && lease->granted_ms != 0 ? at_ms + 1 : lease->ended_ms; // a block is the present one
 	for (uint32_t i = 0; until_ms != 0 && i < state->former_dips.n; i++) {
 		const struct former_dip *f = store_at(&state->former_dips, i);
 		if (ip_addr_equal(&f->dip, &lease->dip) && f->until_ms >= until_ms)
@@ -227,23 +230,29 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 	     f.which.at_ms == 0))
 		return api_refuse(call, "at: %s", why.text);
 	TRY(read_filter(call, args, &f));
-	if (f.host != nullptr && !f.is_history)
-		return refuse_outside(call, f.host);
 	TRY(get_leases(call, &f));
+	if (f.host != nullptr && !f.is_history && !reply->has_archive) // the leader is of the previous release
+		return refuse_outside(call, f.host);
 	const struct time_spans uncertain = client_uncertain_times(call->client);
 	if (f.host != nullptr)
 		TRY(add_blocks(call, &f, &(struct ip_addr){}, 0));
 	TRY(get_holders(call, true));
+	if (f.host != nullptr && reply->leases.n > 0) // its tenant decides how far back the archive knows of a block
+		TRY(api_query_more(call, query_addr(OBJECT_DIP_POLICY, QUERY_KEY, &reply->leases.items[0].dip, 0)));
 	if (reply->leases.n > 0)
 		qsort(reply->leases.items, reply->leases.n, sizeof *reply->leases.items, compare_granted);
-	*ret_result = json_pack("{s:o, s:i, s:o, s:o, s:b, s:o}", "vip", json_from_addr(&f.which.vip), "port", f.which.port,
-	                        "at", json_from_time(f.which.at_ms), "log_since", json_from_time(reply->log_since_ms),
-	                        "before_log", !f.is_history && f.which.at_ms < reply->log_since_ms, "leases",
-	                        make_past_leases(call, f.which.at_ms));
+	json_auto_t *result = json_pack(
+		"{s:o, s:i, s:o, s:o, s:b, s:o}", "vip", json_from_addr(&f.which.vip), "port", f.which.port, "at",
+		json_from_time(f.which.at_ms), "log_since", json_from_time(reply->log_since_ms), "before_log",
+		!f.is_history && f.which.at_ms < reply->log_since_ms, "leases", make_past_leases(call, f.which.at_ms));
+	if (reply->has_archive)
+		TRY(snat_archive_complete(call, f.which.at_ms, f.host != nullptr, result));
+	*ret_result = json_incref(result);
+	const uint64_t first_ms = archive_get_time(json_array_get(json_object_get(result, "leases"), 0), "since");
 	if (!f.is_history)
 		uncertain_time_mark(*ret_result, &uncertain, f.which.at_ms, f.which.at_ms);
-	else if (reply->leases.n > 0 && f.host == nullptr)
-		uncertain_time_mark(*ret_result, &uncertain, reply->leases.items[0].granted_ms, UINT64_MAX);
+	else if (first_ms != 0)
+		uncertain_time_mark(*ret_result, &uncertain, first_ms, UINT64_MAX);
 	return 0;
 }
 

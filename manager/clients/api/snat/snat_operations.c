@@ -66,7 +66,7 @@ static const struct shape shapes[] = {
 	{ "SnatLease",
 	  "{vip: address, first_port: integer, last_port: integer, ...VipMember, since: time|null, until: time|null, "
 	  "epoch: integer, ranges?: integer, vm_until?: time (when the VM lost the DIP; the other fields describe that "
-	  "VM)}",
+	  "VM), tenant?: string|null, archived?: boolean (the fields describe the VM as it was then)}",
 	  "A range of ports that a DIP holds or held." },
 	{ "SnatHolders",
 	  "{vip: address, port: integer, at: time|null, log_since: time|null, before_log: boolean, leases: [SnatLease], "

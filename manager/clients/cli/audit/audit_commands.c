@@ -60,6 +60,11 @@ static const char *format_detail(const json_t *record, char *buf)
 	const char *key;
 	json_t *value;
 	buf[0] = '\0';
+	if (json_given(record, "diff") != nullptr) {
+		SCOPED_PTR(free) char *diff = json_dumps(json_object_get(record, "diff"), JSON_COMPACT | JSON_ENCODE_ANY);
+		prose_append(buf, DETAIL_BYTES, "%s", diff != nullptr ? diff : "");
+		return buf;
+	}
 	if (!json_is_object(after))
 		return json_get_text(record, "text");
 	json_object_foreach(after, key, value)

@@ -54,8 +54,6 @@ static enum status fix_span(const struct options *o, json_t *args)
 	char time[UTC_TEXT_BYTES];
 	struct error err = { 0 };
 	uint64_t since_ms;
-	if (json_get_number(args, "tail") >= EVENTS_KEPT)
-		json_object_del(args, "tail");
 	if (!options_has(o, "--since"))
 		return STATUS_DONE;
 	if (utc_parse_past(options_get(o, "--since"), clock_ms(CLOCK_REALTIME), &since_ms, &err) != 0) {
@@ -68,6 +66,25 @@ static enum status fix_span(const struct options *o, json_t *args)
 	return STATUS_DONE;
 }
 
+// Fetches all pages, and joins them into one.
+static enum status fetch_events(struct cli *cli, const json_t *args, json_t **page)
+{
+	enum status status = cli_call(cli, "events.list", json_deep_copy(args), page);
+	const json_t *warnings = json_object_get(*page, "warnings");
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		cli_complain("warning: %s", json_string_value(json_array_get(warnings, i)));
+	while (status == STATUS_DONE && json_given(*page, "next") != NULL) {
+		json_auto_t *more = NULL;
+		json_t *next_args = json_deep_copy(args);
+		json_object_set(next_args, "cursor", json_object_get(*page, "next"));
+		status = cli_call(cli, "events.list", next_args, &more);
+		json_array_extend(json_object_get(*page, "items"), json_object_get(more, "items"));
+		json_object_set(*page, "next", json_object_get(more, "next"));
+		json_object_set(*page, "last_seq", json_object_get(more, "last_seq"));
+	}
+	return status;
+}
+
 static enum status show_events(struct cli *cli, const char *operand)
 {
 	const bool has_to_follow = options_has(cli->options, "--follow");
@@ -75,7 +92,7 @@ static enum status show_events(struct cli *cli, const char *operand)
 	json_t *page = NULL;
 	enum status status = fix_span(cli->options, args);
 	if (status == STATUS_DONE)
-		status = cli_call(cli, "events.list", json_copy(args), &page);
+		status = fetch_events(cli, args, &page);
 	if (status == STATUS_DONE && !cli_warn_of_uncertain_time(page))
 		(void)cli_warn_of_uncertain_time(json_object_get(page, "items"));
 	if (status == STATUS_DONE && cli->options->is_json && !has_to_follow) {

@@ -163,7 +163,10 @@ static void print_holders(const json_t *result)
 		json_object_set_new(lease, "ports", json_string(format_ports(read_lease(lease), ports)));
 		if (json_given(lease, "reference") != NULL)
 			json_object_set(lease, "dip", json_object_get(lease, "reference"));
-		if (json_given(lease, "vm_until") != NULL && json_given(lease, "vm") != NULL)
+		if (json_get_flag(lease, "archived") && json_given(lease, "vm") != NULL)
+			cli_complain("%s was VM %s%s%s", json_get_text(lease, "dip"), json_get_text(lease, "vm"),
+			             json_given(lease, "tenant") != NULL ? " of tenant " : "", json_get_text(lease, "tenant"));
+		else if (json_given(lease, "vm_until") != NULL && json_given(lease, "vm") != NULL)
 			cli_complain("%s belonged to VM %s until %s", member_name_of_field(lease, "dip"),
 			             json_get_text(lease, "vm"), json_get_text(lease, "vm_until"));
 	}

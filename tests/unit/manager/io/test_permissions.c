@@ -56,6 +56,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_VIP_EDIT_REQUEST, "OT" },
 		{ MESSAGE_FINDINGS_REQUEST, "MOVPT" },
 		{ MESSAGE_AUDIT_REQUEST, "OV" },
+		{ MESSAGE_ARCHIVE_REQUEST, "MOVT" },
 	};
 	struct store store;
 	struct error err;

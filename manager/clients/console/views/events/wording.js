@@ -94,6 +94,7 @@ const WORDS = {
     "nodes-reset": ["warn", "Nodes reset"],
     "protection-removed": ["warn", "Protection removed"],
     "settings-changed": ["info", "Settings changed"],
+    "transaction-applied": ["info", "Many objects changed"],
     "history-yielded": ["warn", "Manager gave up its history"],
     "manager-rolled-back": ["warn", "Manager was rolled back"],
     "fail-static": ["warn", "Too many hosts are disconnected"],
