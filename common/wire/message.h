@@ -104,6 +104,7 @@ enum message_type {
 	MESSAGE_CONNECTIONS_REPLY,
 	MESSAGE_OWNER_REPORTS, // agent to leader: where backends have moved flows; not answered
 	MESSAGE_CLOSE_REQUEST, // to the leader; answered by a CONNECTIONS_REPLY
+	MESSAGE_ARCHIVE_REQUEST, // answered by any manager with an AUDIT_REPLY (manager/audit/archive.h)
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -312,6 +313,7 @@ struct leases_reply {
 	uint32_t n_pools;
 	struct snat_pool_status *pools;
 	uint64_t log_since_ms; // what ended before is not known any more
+	bool has_archive; // the manager answers an ARCHIVE_REQUEST
 	bool more; // another reply to the same request follows
 };
 
@@ -391,6 +393,17 @@ struct audit_page {
 	// The range of keys that is wanted; "": it is open.
 	char first[AUDIT_KEY_BYTES];
 	char last[AUDIT_KEY_BYTES];
+	// Only for the archive:
+	uint32_t kind; // enum audit_series_kind
+	char text[NAME_BYTES]; // that a line must contain
+	uint16_t port; // 0: any
+	uint64_t after_seq; // the events between this one and last_seq are counted in n_kept
+	uint64_t last_seq;
+	uint64_t enough_seq; // later events are not sent; 0: all are
+	uint64_t n_kept; // this and the rest are of a reply
+	uint64_t manager;
+	uint64_t gap_since_ms; // a gap that no line mentions
+	uint64_t gap_until_ms; // 0: there is none
 };
 
 #define SHARES_PER_REPLY 4096
@@ -496,6 +509,7 @@ struct message {
 			struct event_list events; // EVENTS_REPLY
 			uint64_t last_seq; // of the newest event
 			uint64_t n_lost; // events after after_seq that are no longer kept
+			bool has_archive; // the manager answers an ARCHIVE_REQUEST
 		};
 		struct {
 			struct ip_addr vip;

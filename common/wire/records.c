@@ -1059,6 +1059,7 @@ ROWS(leases_reply) = {
 	{ OWN(leases, "leases", leases_reply, leases), .is_required = true },
 	{ LIST(FIELD_LIST, leases_reply, pools), .most = LIMIT_VIPS, .is_closed = true, .record = &snat_pool_record },
 	{ NUMBER(leases_reply, log_since_ms) },
+	{ FLAG(leases_reply, has_archive) },
 	{ FLAG(leases_reply, more) },
 };
 RECORD_OF(leases_reply, "a leases reply");
@@ -1190,6 +1191,7 @@ ROWS(events_reply) = {
 	{ GROWING("events", message, events), .record = &event_record },
 	{ MESSAGE("last_seq", last_seq) },
 	{ MESSAGE("n_lost", n_lost) },
+	{ .type = FIELD_FLAG, AS("has_archive", message, has_archive) },
 };
 RECORD_OF(events_reply, "an events reply");
 ROWS(snat_ask) = { { GROWING("ops", message, ops), .record = &snat_op_record } };
@@ -1480,9 +1482,16 @@ ROWS(findings_reply) = {
 RECORD_OF(findings_reply, "a list of findings");
 
 ROWS(audit_page) = {
-	{ NUMBER(audit_page, since_ms) }, { TEXT(audit_page, who) },      { NUMBER(audit_page, series) },
-	{ NUMBER(audit_page, file) },     { NUMBER(audit_page, offset) }, { OWN(lines, "lines", audit_page, lines) },
-	{ FLAG(audit_page, more) },       { TEXT(audit_page, first) },    { TEXT(audit_page, last) },
+	{ NUMBER(audit_page, since_ms) },     { TEXT(audit_page, who) },
+	{ NUMBER(audit_page, series) },       { NUMBER(audit_page, file) },
+	{ NUMBER(audit_page, offset) },       { OWN(lines, "lines", audit_page, lines) },
+	{ FLAG(audit_page, more) },           { TEXT(audit_page, first) },
+	{ TEXT(audit_page, last) },           { NUMBER(audit_page, kind) },
+	{ TEXT(audit_page, text) },           { NUMBER(audit_page, port), .most = UINT16_MAX },
+	{ NUMBER(audit_page, after_seq) },    { NUMBER(audit_page, last_seq) },
+	{ NUMBER(audit_page, enough_seq) },   { NUMBER(audit_page, n_kept) },
+	{ NUMBER(audit_page, manager) },      { NUMBER(audit_page, gap_since_ms) },
+	{ NUMBER(audit_page, gap_until_ms) },
 };
 RECORD_OF(audit_page, "a page of the audit record");
 
@@ -1551,6 +1560,7 @@ const struct message_body message_bodies[] = {
 	WHOLE(SIGHTINGS_REQUEST, SIGHTINGS_REQUEST, last_seen_request),
 	WHOLE(SIGHTINGS_REPLY, SIGHTINGS_REPLY, last_seen_reply),
 	PART(AUDIT_REQUEST, AUDIT_REQUEST, audit_page, audit),
+	PART(ARCHIVE_REQUEST, ARCHIVE_REQUEST, audit_page, audit),
 	PART(AUDIT_REPLY, AUDIT_REPLY, audit_page, audit),
 	WHOLE(SHARES_REQUEST, SHARES_REQUEST, shares_request),
 	WHOLE(SHARES_REPLY, SHARES_REPLY, shares_reply),

@@ -113,6 +113,8 @@ static void read_audit(struct json_reader *r, struct manager_config *c)
 {
 	c->audit.max_mb = read_u32_or(r, "max_mb", 1, 1u << 20, AUDIT_DEFAULT_MB);
 	c->audit.max_days = read_u32_or(r, "max_days", 1, 3660, AUDIT_DEFAULT_DAYS);
+	c->audit.archive_mb = read_u32_or(r, "archive_mb", 1, 1u << 20, AUDIT_DEFAULT_MB);
+	c->audit.file_mb = read_u32_or(r, "file_mb", 1, 1u << 20, AUDIT_DEFAULT_FILE_MB);
 	json_reader_string_or(r, "file", c->audit.file, sizeof c->audit.file);
 	if (r->err->code == 0 && json_reader_has(r, "file") && c->audit.file[0] != '/')
 		json_reader_fail(r, "file", "must be an absolute path");

@@ -87,7 +87,7 @@ manager:
     cluster!: [{ id!: number, api!: text, raft!: text }]
     tls: text
     issuer: { dir!: text, life_s: number, grace_s: number, share: flag }
-    audit: { max_mb: number, max_days: number, file: text, syslog: flag }
+    audit: { max_mb: number, max_days: number, archive_mb: number, file: text, file_mb: number, syslog: flag }
     heartbeat_ms: number
     election_ms: number
 console:

@@ -33,6 +33,7 @@
 #include "manager/core/state/change_log.h"
 #include "manager/core/state/endpoint_states.h"
 #include "manager/core/state/events.h"
+#include "manager/core/state/port_watch.h"
 #include "manager/core/state/staging.h"
 #include "manager/core/state/vip_versions.h"
 
@@ -50,6 +51,7 @@ struct cluster_state {
 	struct snat_state snat;
 	struct name_table lease_digests; // derived (lease_digests.h)
 	struct event_ring events;
+	struct port_watch ports; // only while a command is applied
 	struct vip_versions versions;
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had
@@ -67,6 +69,8 @@ struct apply_result {
 	uint64_t lease_version; // after the command
 	bool leases_changed;
 	uint64_t event_seq; // of the last event, after the command
+	struct event_list events; // that it has raised
+	struct port_use_list port_uses;
 	struct event_list omitted_events; // that the leader summarises (event_storm.h)
 	struct snat_outcome_list outcomes; // one for each operation, in their order
 	struct touched_list unprobed; // the backends that await their first probe, by the keys of their marks

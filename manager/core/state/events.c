@@ -19,6 +19,15 @@
 #include "manager/core/state/vip_health.h"
 #include "manager/core/trust/share.h"
 
+// The events that one event may stand for.
+struct transaction {
+	bool is_counting; // no event is appended yet
+	uint32_t n_applied;
+	uint32_t n_deleted;
+	uint32_t n_absent; // endpoints that have got or lost their last attached backend
+	char tenant[NAME_BYTES]; // "": they are not all of one tenant
+};
+
 // An object before and after a command.
 struct turn {
 	const struct store *store; // after
@@ -27,6 +36,7 @@ struct turn {
 	struct event_ring *ring;
 	struct event_list *omitted; // NULL: the ring takes every event
 	uint64_t now_ms;
+	struct transaction *transaction; // NULL: the command is a small one
 };
 
 // ---- whose an event is ----
@@ -55,9 +65,32 @@ static const char *tenant_of_change(const struct store *store, const struct chan
 	return may_name_vip && cause_read_leading_addr(old->key.name, &vip) ? tenant_of_address(store, &vip) : "";
 }
 
+// Returns the count of the transaction that this event belongs to, or NULL if the event stands by itself.
+static uint32_t *find_count(struct transaction *sum, const struct cluster_event *e)
+{
+	if (event_is(e, EVENT_VIP_APPLIED) || event_is(e, EVENT_GROUP_APPLIED) || event_is(e, EVENT_NETWORK_APPLIED) ||
+	    event_is(e, EVENT_DIP_POLICY_SET))
+		return &sum->n_applied;
+	if (event_is(e, EVENT_VIP_DELETED) || event_is(e, EVENT_GROUP_DELETED) || event_is(e, EVENT_NETWORK_DELETED))
+		return &sum->n_deleted;
+	return event_is(e, EVENT_ALL_ABSENT) || event_is(e, EVENT_ALL_ABSENT_OVER) ? &sum->n_absent : NULL;
+}
+
+static void count_event(struct transaction *sum, uint32_t *count, const char *tenant)
+{
+	if (sum->n_applied + sum->n_deleted + sum->n_absent == 0)
+		text_copy(sum->tenant, sizeof sum->tenant, tenant);
+	else if (strcmp(sum->tenant, tenant) != 0)
+		sum->tenant[0] = '\0';
+	++*count;
+}
+
 static void append(const struct turn *t, struct cluster_event e)
 {
-	if (t->omitted != NULL && event_storm_omits(t->ring, t->store, &e, t->now_ms)) {
+	uint32_t *count = t->transaction != NULL ? find_count(t->transaction, &e) : NULL;
+	if (t->transaction != NULL && t->transaction->is_counting != (count != NULL))
+		return;
+	if (count == NULL && t->omitted != NULL && event_storm_omits(t->ring, t->store, &e, t->now_ms)) {
 		const int code = event_list_append(t->omitted, &e);
 		(void)code; // the summary then counts one less
 		return;
@@ -71,7 +104,9 @@ static void append(const struct turn *t, struct cluster_event e)
 		tenant = owner.name;
 	if (!replays_before(t->store, SCHEMA_OWNERS))
 		(void)text_copy(e.tenant, sizeof e.tenant, tenant);
-	if (!replay_has(t->store, BEHAVIOUR_FAIR_EVENTS))
+	if (count != NULL)
+		count_event(t->transaction, count, tenant);
+	else if (!replay_has(t->store, BEHAVIOUR_FAIR_EVENTS))
 		event_ring_append_without_gap(t->ring, &e, t->now_ms);
 	else
 		event_ring_append(t->ring, &e, t->now_ms);
@@ -629,21 +664,49 @@ static uint32_t list_firsts(const struct change_list *undo, const struct change 
 	return n;
 }
 
-int events_append_changes(struct event_ring *r, const struct store *store, const struct identity *author,
-                          const struct change_list *undo, uint64_t now_ms, struct event_list *omitted)
+static void append_all(struct turn t, const struct change **firsts, uint32_t n, const struct event_list *derived)
 {
-	if (undo->n == 0)
-		return 0;
-	const struct change **firsts = memory_array(undo->n, sizeof(*firsts));
-	if (firsts == NULL)
-		return ERR_NO_MEMORY;
-	uint32_t n = list_firsts(undo, firsts);
-	struct turn t = { .store = store, .author = author, .ring = r, .omitted = omitted, .now_ms = now_ms };
-	event_storm_begin_if_due(r, store, undo, now_ms);
 	for (uint32_t i = 0; i < n; i++) {
 		t.old = firsts[i];
 		append_turn(&t);
 	}
+	t.old = NULL;
+	for (uint32_t i = 0; i < derived->n; i++)
+		append(&t, derived->items[i]);
+}
+
+static void append_transaction(const struct turn *t, const struct transaction *sum)
+{
+	char object[NAME_BYTES];
+	text_format(object, sizeof object, "version %llu", (unsigned long long)t->store->version + 1);
+	struct cluster_event e =
+		event_make(EVENT_TRANSACTION_APPLIED, object, "%u objects applied, %u deleted", sum->n_applied, sum->n_deleted);
+	if (sum->n_absent > 0)
+		prose_append(e.cause, sizeof e.cause, "; %u endpoints have entered or left all-absent", sum->n_absent);
+	memcpy(e.tenant, sum->tenant, sizeof e.tenant);
+	event_ring_append(t->ring, &e, t->now_ms);
+}
+
+int events_append_changes(struct event_ring *r, const struct store *store, const struct identity *author,
+                          const struct change_list *undo, const struct event_list *derived, uint64_t now_ms,
+                          struct event_list *omitted)
+{
+	const struct change **firsts = undo->n > 0 ? memory_array(undo->n, sizeof(*firsts)) : NULL;
+	if (firsts == NULL && undo->n > 0)
+		return ERR_NO_MEMORY;
+	const uint32_t n = undo->n > 0 ? list_firsts(undo, firsts) : 0;
+	struct turn t = { .store = store, .author = author, .ring = r, .omitted = omitted, .now_ms = now_ms };
+	struct transaction sum = { .is_counting = true };
+	event_storm_begin_if_due(r, store, undo, now_ms);
+	t.transaction = &sum;
+	if (n > EVENTS_PER_TRANSACTION && store->schema >= SCHEMA_EXPLICIT)
+		append_all(t, firsts, n, derived);
+	sum.is_counting = false;
+	if (sum.n_applied + sum.n_deleted > EVENTS_PER_TRANSACTION)
+		append_transaction(&t, &sum);
+	else
+		t.transaction = NULL;
+	append_all(t, firsts, n, derived);
 	memory_free(firsts);
 	return 0;
 }

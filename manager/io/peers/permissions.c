@@ -121,6 +121,7 @@ static bool is_for_tokens(const struct message *m)
 		return true;
 	case MESSAGE_STATE_REQUEST: return object_type_of(m->state_request.query.kind)->handling.bearers != BEARERS_BARRED;
 	case MESSAGE_ACCESS_REQUEST:
+	case MESSAGE_ARCHIVE_REQUEST:
 	case MESSAGE_AUDIT_REQUEST:
 	case MESSAGE_CLOSE_REQUEST:
 	case MESSAGE_CLUSTER_REQUEST:

@@ -181,6 +181,11 @@ static void on_audit_request(struct peer *p, struct message *m)
 	audit_service_on_request(p, m->request_id, &m->audit);
 }
 
+static void on_archive_request(struct peer *p, struct message *m)
+{
+	audit_service_on_archive_request(p, m->request_id, &m->audit);
+}
+
 static void on_stale(struct peer *p, struct message *m)
 {
 	read_barriers_on_stale(p, &m->fencing_token);
@@ -268,6 +273,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                               .is_in_copy = true, .take = traffic_service_answer },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .omits_schema = true,
 		                            .take = on_audit_request },
+		[MESSAGE_ARCHIVE_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .is_in_copy = true,
+		                              .omits_schema = true, .take = on_archive_request },
 		[MESSAGE_LEAVE_REQUEST] = { TO_NODES, .needs_leader = true, .is_report = true, .take = leaving_on_request },
 		[MESSAGE_JOIN_REQUEST] = { TO(IDENTITY_TENANT) | TO(IDENTITY_GATEWAY), .needs_leader = true,
 		                           .is_for_expired = true, .is_query = true, .omits_schema = true,
