@@ -211,6 +211,11 @@ class Addresses(LabTest):
         self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({"vip": self.vip, "tenant": "test", "snat": {"dips": [dip("vm1-1")]}}))
         self.lab.wait_announced(self.vip)
         self.assertEqual([seen_as(self.lab, vm, self.client)[0][0] for vm in ("vm1-1", "vm1-2")], [self.vip, outside])
+        seen = [f"{in_url(address)}:{port}" for client in (self.client, self.client6) for address, port in seen_as(self.lab, "vm1-2", client)[:1]]
+        then = self.lab.ask("snat", "lookup", seen[0])["leases"][-1]["since"]
+        self.lab.anantactl("host", "set", "host1", "--outside", "none")
+        for place in seen:
+            self.assertEqual([row["vm"] for row in self.lab.ask("snat", "lookup", place, "--at", then)["leases"]], ["vm1-2"])
 
 
 class Announcing(unittest.TestCase):

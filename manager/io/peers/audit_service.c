@@ -222,6 +222,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 static int send_page(const struct audit_reading *r, const struct audit_page *page)
 {
 	struct server *s = r->server;
+	const struct mono_time began = server_now();
 	const struct sight sight = peer_sight(r->peer);
 	SCOPED_MEMORY char *seen = r->is_of_tenant ? archive_feed_filter(&sight, page->kind, page->lines) : nullptr;
 	struct message m = { .type = MESSAGE_AUDIT_REPLY, .request_id = r->request_id, .audit = *page };
@@ -233,6 +234,8 @@ static int send_page(const struct audit_reading *r, const struct audit_page *pag
 		m.audit.gap_until_ms = UINT64_MAX;
 	}
 	m.uncertain_times = clock_record_get_uncertain(&s->machine.clock, server_clock_ms());
+	if (r->is_of_tenant && r->peer->account != nullptr)
+		account_charge_work(r->peer->account, began);
 	(void)conn_send(r->peer->conn, &m);
 	return 0;
 }

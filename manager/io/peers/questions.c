@@ -116,7 +116,8 @@ static void answer(struct server *s, struct held_message *h)
 {
 	struct peer *p = h->peer;
 	uint64_t *lane_end = find_lane(s->questions, &h->message);
-	bool is_for_leader = h->message.type != MESSAGE_CLUSTER_REQUEST && !server_answers_from_copy(p, &h->message);
+	const bool is_for_any = h->message.type == MESSAGE_CLUSTER_REQUEST || h->message.type == MESSAGE_ARCHIVE_REQUEST;
+	bool is_for_leader = !is_for_any && !server_answers_from_copy(p, &h->message);
 	if (p->state == PEER_CLOSING)
 		return;
 	if (is_for_leader && !server_is_serving(s))

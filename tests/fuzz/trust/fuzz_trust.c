@@ -63,8 +63,11 @@ static void try_file(const char *text, size_t size)
 	const size_t n = strlen(page.lines);
 	if (n > 0 && !page.more) {
 		REACHED("a line that is selected");
-		CHECK(n <= size && page.lines[n - 1] == '\n');
+		CHECK(page.lines[n - 1] == '\n');
+		CHECK(n <= size || memmem(text, size, "\"diff\"", strlen("\"diff\"")) != NULL);
 	}
+	if (n > size)
+		REACHED("an object that is rebuilt from differences");
 	memory_free(page.lines);
 	CHECK(unlink(path) == 0 && rmdir(files.dir) == 0 && rmdir(dir) == 0);
 	audit_files_fini(&files);

@@ -238,7 +238,7 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 		TRY(add_blocks(call, &f, &(struct ip_addr){}, 0));
 	TRY(get_holders(call, true));
 	if (f.host != nullptr && reply->leases.n > 0) // its tenant decides how far back the archive knows of a block
-		TRY(api_query_more(call, query_addr(OBJECT_DIP_POLICY, QUERY_KEY, &reply->leases.items[0].dip, 0)));
+		TRY(api_query_more(call, query_addr(OBJECT_DIP, QUERY_KEY, &reply->leases.items[0].dip, WITH_POLICY)));
 	if (reply->leases.n > 0)
 		qsort(reply->leases.items, reply->leases.n, sizeof *reply->leases.items, compare_granted);
 	json_auto_t *result = json_pack(

@@ -337,6 +337,121 @@ START_TEST(each_series_gets_back_what_a_crash_cut_off_it)
 }
 END_TEST
 
+// The VIP has the backends from `first` on.
+static struct change_list make_large_vip(uint32_t vip, uint32_t first, uint32_t n)
+{
+	struct change_list list = changes_of(VIP "10.1.1.11:80");
+	struct endpoint *e = &list.items[0].vip->endpoints[0];
+	list.items[0].vip->drain_s = vip;
+	e->dips = memory_resize(e->dips, n, sizeof *e->dips);
+	for (e->n_dips = 0; e->n_dips < n; e->n_dips++) {
+		e->dips[e->n_dips] = e->dips[0];
+		e->dips[e->n_dips].port = (uint16_t)(first + e->n_dips);
+	}
+	return list;
+}
+
+// Replaces the oldest of 500 backends in each change, in n_vips VIPs by turns. Change i has the entry i + 1.
+static void scale(uint32_t first, uint32_t n, uint32_t n_vips)
+{
+	for (uint32_t i = first; i < first + n; i++) {
+		struct change_list before = make_large_vip(i % n_vips, 1 + i / n_vips, 500);
+		struct change_list after = make_large_vip(i % n_vips, 2 + i / n_vips, 500);
+		audit_add_command(audit, &alice, i + 1, 7, &before, &after, &(struct event_list){ 0 }, NULL);
+	}
+}
+
+// Checks the objects of the records that scale() has caused. Returns how many records have only their difference.
+static size_t check_scaling(size_t n_records, uint32_t n_vips)
+{
+	json_auto_t *records = read_records(0, "", NULL);
+	size_t n_partial = 0;
+	ck_assert_uint_ge(json_array_size(records), n_records);
+	for (size_t i = 0; i < json_array_size(records); i++) {
+		json_t *record = json_array_get(records, i);
+		const json_int_t first = 1 + (json_integer_value(json_object_get(record, "entry")) - 1) / n_vips;
+		n_partial += json_object_get(record, "diff") != NULL;
+		for (int k = 0; k < 2 && json_object_get(record, "diff") == NULL; k++) {
+			json_t *dips;
+			ck_assert_int_eq(
+				json_unpack(record, "{s:{s:[{s:o}]}}", k == 0 ? "before" : "after", "endpoints", "dips", &dips), 0);
+			ck_assert_uint_eq(json_array_size(dips), 500);
+			ck_assert_int_eq(json_integer_value(json_object_get(json_array_get(dips, 0), "port")), first + k);
+			ck_assert_int_eq(json_integer_value(json_object_get(json_array_get(dips, 499), "port")), first + k + 499);
+		}
+	}
+	return n_partial;
+}
+
+START_TEST(a_small_change_of_a_large_object_takes_little_room_and_is_read_whole_also_after_a_kill)
+{
+	begin();
+	start();
+	scale(0, 200, 2);
+	stop();
+	ck_assert_int_eq(shell("truncate -s -20 audit/record-00000001.jsonl"), 0);
+	start();
+	scale(0, 300, 2);
+	ck_assert_uint_eq(check_scaling(300, 2), 0);
+	ck_assert_int_eq(shell("test $(cat audit/record-* | wc -c) -lt $((300 * 1200))"), 0);
+	end();
+}
+END_TEST
+
+START_TEST(in_a_full_record_only_the_oldest_changes_lose_their_whole_objects)
+{
+	begin();
+	config.max_mb = 2;
+	alice.share = "tenant-shop"; // whose files are smaller than one of these objects
+	start();
+	scale(0, 4000, 3);
+	const size_t n_partial = check_scaling(750, 3); // 2,000 bytes each
+	ck_assert_uint_lt(n_partial, count(0, "") / 3);
+	end();
+}
+END_TEST
+
+START_TEST(the_export_has_whole_objects_and_a_bound_and_mends_a_torn_line)
+{
+	begin();
+	config.file_mb = 1;
+	(void)text_format(config.file, sizeof config.file, "%s/copy", dir);
+	ck_assert_int_eq(shell("printf '{\"time' > copy"), 0);
+	start();
+	scale(0, 2, 1);
+	ck_assert_uint_eq(count(0, ""), 2);
+	ck_assert_int_eq(shell("test $(grep -c '^{\"time\":.*\"before\".*\"after\"' copy) = 2 -a $(wc -l < copy) = 3"), 0);
+	scale(2, 100, 1);
+	ck_assert_uint_eq(count(0, ""), 102);
+	ck_assert_int_eq(
+		shell("test -s copy.old -a $(cat copy* | wc -c) -le 1048576 && tail -1 copy | grep -q 'entry.:102,'"), 0);
+	end();
+}
+END_TEST
+
+START_TEST(the_export_leaves_a_nearly_full_disk_to_raft_and_a_full_one_breaks_no_chain)
+{
+	ck_assert_int_eq(unshare(geteuid() == 0 ? CLONE_NEWNS : CLONE_NEWNS | CLONE_NEWUSER), 0);
+	ck_assert_int_eq(mount("none", "/", "none", MS_REC | MS_PRIVATE, NULL), 0);
+	begin();
+	ck_assert_int_eq(mount("none", dir, "tmpfs", 0, "size=4m"), 0);
+	(void)text_format(config.file, sizeof config.file, "%s/copy", dir);
+	start();
+	scale(0, 100, 1);
+	ck_assert_uint_eq(check_scaling(100, 1), 0);
+	ck_assert_uint_eq(audit_counts(audit).n_not_exported, 0);
+	ck_assert_int_ne(shell("rm copy*; cat /dev/zero > filler 2> /dev/null"), 0);
+	scale(100, 30, 1);
+	ck_assert_uint_lt(count(0, ""), 130);
+	ck_assert_int_eq(shell("rm filler"), 0);
+	scale(130, 10, 1);
+	ck_assert_uint_eq(check_scaling(110, 1), 0);
+	ck_assert_uint_eq(count(0, "") + audit_counts(audit).n_lost, 140);
+	ck_assert_int_eq(umount2(dir, MNT_DETACH), 0);
+	end();
+}
+END_TEST
+
 // /dev is the test's own, in a mount namespace.
 START_TEST(lines_go_to_syslog)
 {
@@ -360,7 +475,11 @@ START_TEST(lines_go_to_syslog)
 }
 END_TEST
 
-SUITE_MAIN("audit", a_tenant_displaces_neither_operators_nor_smaller_tenants,
+SUITE_MAIN("audit", a_small_change_of_a_large_object_takes_little_room_and_is_read_whole_also_after_a_kill,
+           in_a_full_record_only_the_oldest_changes_lose_their_whole_objects,
+           the_export_has_whole_objects_and_a_bound_and_mends_a_torn_line,
+           the_export_leaves_a_nearly_full_disk_to_raft_and_a_full_one_breaks_no_chain,
+           a_tenant_displaces_neither_operators_nor_smaller_tenants,
            operators_keep_two_thirds_of_a_full_record_and_shares_one,
            a_full_record_knows_how_far_back_it_reaches_also_after_a_restart,
            each_series_gets_back_what_a_crash_cut_off_it, a_change_says_who_from_where_what_before_and_after,
