@@ -39,9 +39,10 @@ OBJECT_OWNERS = ("common/model/event_object.c", "manager/clients/console/views/e
 # File: why it may look into an object.
 OBJECT_EXCEPTIONS = {
     "manager/clients/api/audit/audit_walk.c": "it looks for the filter's text in a line before it parses the line",
-    "manager/clients/api/events/events_operations.c": "the released filters match whole words of the text",
+    "manager/clients/api/events/event_search.c": "the released filters match whole words of the text",
     "manager/clients/api/status/findings.c": "the object of a finding begins with its kind, which finding_name_of reads",
     "manager/core/state/cluster_state_networks.c": "it rewrites the DIPs of a freed block in stored events",
+    "manager/io/peers/archive_feed.c": "it names the members in archived events",
     "manager/clients/kubernetes/api/mirror.c": "the object of a watch event is JSON from the API server",
 }
 OBJECT = r'(?:\.|->)object\b(?!->)|, "object"\)'

@@ -14,7 +14,7 @@
 #include "manager/audit/audit_files.h"
 
 #define CHECKPOINT "archive-checkpoint"
-#define NOTE_START ",\"what\":\"archive-"
+#define NOTE_START "\"what\":\"archive-"
 #define NUMBER_START ",\"seq\":"
 #define SHARE_PREFIX "tenant-"
 #define CHUNK_BYTES 32768 // of lines that are written at once
@@ -328,6 +328,7 @@ static void run_reading(struct job *j)
 	struct audit_page *page = &j->page;
 	struct filter filter = { .page = page };
 	utc_format(page->since_ms, filter.since);
+	write_trims(j);
 	write_expiry(j);
 	page->manager = j->archive->manager;
 	page->gap_since_ms = j->log->gap.since_ms;

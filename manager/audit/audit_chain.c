@@ -143,7 +143,7 @@ static json_t *rebuild_before(const struct series *s, json_t *line)
 
 char *audit_chains_expand(const struct series *s, const char *text)
 {
-	json_auto_t *line = strstr(text, ",\"diff\":[") != nullptr ? json_loads(text, 0, nullptr) : nullptr;
+	json_auto_t *line = strstr(text, "\"diff\":[") != nullptr ? json_loads(text, 0, nullptr) : nullptr;
 	json_auto_t *diff = json_incref(json_object_get(line, "diff"));
 	json_auto_t *before = diff != nullptr ? rebuild_before(s, line) : nullptr;
 	json_auto_t *after = json_deep_copy(before);

@@ -477,8 +477,8 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	struct progress p = { .now_ms = snat_state_clock(&s->snat, command->time_ms), .terms = &command->terms };
 	struct apply_result result = { 0 };
 	audiences_begin(&s->audiences);
-	s->ports.is_on = !s->is_prediction;
-	s->events.copies = &result.events;
+	s->ports.is_on = s->is_archived;
+	s->events.copies = s->is_archived ? &result.events : nullptr;
 	staging_expire(&s->staged, p.now_ms);
 	vip_versions_expire(&s->versions, p.now_ms);
 	topics_expire(&s->audiences.topics, p.now_ms);

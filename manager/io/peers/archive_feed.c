@@ -115,9 +115,11 @@ static bool filter_event(const struct sight *sight, json_t *line)
 	text_copy(e.tenant, sizeof e.tenant, get_text(line, "tenant"));
 	if (utc_parse(get_text(line, "time"), &e.time_ms, nullptr) != 0 || !sight_has_event(sight, &e))
 		return false;
+	e.cause[0] = '\0';
 	event_redact_for(sight, &e);
-	if (strcmp(e.cause, get_text(line, "text")) != 0)
-		json_object_del(line, "private_text");
+	if (e.cause[0] == '\0')
+		return true;
+	json_object_del(line, "private_text");
 	return json_object_set_new(line, "text", json_string(e.cause)) == 0;
 }
 

@@ -69,6 +69,7 @@ static int apply_timed(const struct replica_entry *entry, uint64_t *ret_version,
 {
 	struct machine *m = user;
 	((struct server *)m->user)->shares->apply_began = server_now();
+	m->state.is_archived = true; // a snapshot or a backup may have replaced the state
 	const int code = machine_callbacks(m).apply(entry, ret_version, err, m);
 	audit_service_on_entry(m->user, NULL);
 	return code;

@@ -123,6 +123,7 @@ START_TEST(the_reported_uses_add_up_to_the_holders_in_the_state)
 	uint32_t n_uses = 0;
 	seed = test_seed();
 	ck_assert_int_eq(cluster_state_init(&state), 0);
+	state.is_archived = true;
 	must_apply(&state, "schema 17 ; cluster 7 ; host host1 10.0.0.21 ; host host2 10.0.0.22");
 	for (uint64_t round = 0; round < 5000; round++) {
 		struct apply_result result;
@@ -146,6 +147,7 @@ static struct cluster_event apply_vips(uint32_t schema, uint32_t n, const char *
 	static char text[65536];
 	struct apply_result result;
 	ck_assert_int_eq(cluster_state_init(&state), 0);
+	state.is_archived = true;
 	text_format(text, sizeof text, "schema %u ; cluster 7", schema);
 	must_apply(&state, text);
 	text[0] = '\0';
