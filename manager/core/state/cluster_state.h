@@ -59,6 +59,7 @@ struct cluster_state {
 	uint32_t n_open_vms; // derived: by nic_rules_count_open
 	uint32_t n_vips6; // derived: VIPs of IPv6
 	uint32_t n_drained_hosts; // derived: HOST_DRAINED
+	bool is_archived; // results list their events and uses of ports
 	bool is_prediction; // a plan's copy, in which new backends pass their first probe at once
 	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal
 };
@@ -69,7 +70,7 @@ struct apply_result {
 	uint64_t lease_version; // after the command
 	bool leases_changed;
 	uint64_t event_seq; // of the last event, after the command
-	struct event_list events; // that it has raised
+	struct event_list events; // that it has raised; this and the next only if the state is_archived
 	struct port_use_list port_uses;
 	struct event_list omitted_events; // that the leader summarises (event_storm.h)
 	struct snat_outcome_list outcomes; // one for each operation, in their order
