@@ -40,7 +40,7 @@ NODISCARD int audit_chains_append(struct audit_chains *c, struct series_set *set
 
 // Returns the line with "before" and "after" and its newline, for the caller to free with free. Returns NULL if the
 // line has no difference, or if its base is gone.
-char *audit_chains_expand(const struct series *s, const char *line);
+char *audit_chains_expand(const struct series *s, const char *text);
 
 // Returns the JSON of a line with its newline, for the caller to free with free. Returns NULL if out of memory.
 char *audit_format_line(const json_t *line);

@@ -62,7 +62,7 @@ static void diff_lists(struct differ *d, const json_t *before, const json_t *aft
 		size_t n_b = b.end - b.at;
 		const size_t n_shared = find_shared_item(a, b, &n_a, &n_b) ? 1 : 0;
 		for (size_t i = 0; n_a == n_b && i < n_a; i++)
-			diff_below(d, json_integer((json_int_t)(b.at + i)), json_array_get(before, a.at + i),
+			diff_below(d, json_integer((json_int_t)b.at + (json_int_t)i), json_array_get(before, a.at + i),
 			           json_array_get(after, b.at + i));
 		if (n_a != n_b)
 			d->has_failed |=

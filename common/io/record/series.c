@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/scope.h"
 #include "common/base/text.h"
 #include "common/io/os/scoped.h"
 
@@ -173,11 +172,12 @@ bool series_sync(struct series *s)
 char *series_get_line(const struct series *s, uint64_t number, uint64_t offset)
 {
 	SCOPED_PTR(fclose) FILE *file = open_file(s, number);
-	SCOPED_PTR(free) char *line = nullptr;
+	char *line = nullptr;
 	size_t size = 0;
-	if (file == nullptr || fseeko(file, (off_t)offset, SEEK_SET) != 0 || getline(&line, &size, file) <= 0)
-		return nullptr;
-	return TAKE(line);
+	if (file != nullptr && fseeko(file, (off_t)offset, SEEK_SET) == 0 && getline(&line, &size, file) > 0)
+		return line;
+	free(line);
+	return nullptr;
 }
 
 bool series_find_last(const struct series *s, const char *text, char *buf, size_t size)

@@ -54,8 +54,8 @@ uint64_t series_prune(struct series *s, uint64_t now_s);
 // Returns false if there is no such line.
 bool series_find_last(const struct series *s, const char *text, char *buf, size_t size);
 
-// Returns the line at this offset of a file, for the caller to free with free. Returns NULL if there is none.
-char *series_get_line(const struct series *s, uint64_t file, uint64_t offset);
+// Returns the line at this offset of the file with this number, for the caller to free with free. Returns NULL if there is none.
+char *series_get_line(const struct series *s, uint64_t number, uint64_t offset);
 
 // Collects a page of the lines that a reader wants.
 struct series_reader {

@@ -169,7 +169,8 @@ START_TEST(a_large_transaction_is_one_event)
 	ck_assert(event_is(&e, EVENT_TRANSACTION_APPLIED));
 	ck_assert_str_eq(e.object, "version 2");
 	ck_assert_str_eq(e.tenant, "shop");
-	ck_assert_str_eq(apply_vips(17, 1000, "bank", 1).tenant, "");
+	const struct cluster_event mixed = apply_vips(17, 1000, "bank", 1);
+	ck_assert_str_eq(mixed.tenant, "");
 	apply_vips(16, 1000, "shop", 2000); // managers of the previous release raise them all, and the result has them all
 }
 END_TEST
