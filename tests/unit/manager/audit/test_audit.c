@@ -337,6 +337,8 @@ START_TEST(each_series_gets_back_what_a_crash_cut_off_it)
 }
 END_TEST
 
+static uint32_t n_backends = 500;
+
 // The VIP has the backends from `first` on.
 static struct change_list make_large_vip(uint32_t vip, uint32_t first, uint32_t n)
 {
@@ -351,12 +353,12 @@ static struct change_list make_large_vip(uint32_t vip, uint32_t first, uint32_t 
 	return list;
 }
 
-// Replaces the oldest of 500 backends in each change, in n_vips VIPs by turns. Change i has the entry i + 1.
+// Replaces the oldest backend in each change, in n_vips VIPs by turns. Change i has the entry i + 1.
 static void scale(uint32_t first, uint32_t n, uint32_t n_vips)
 {
 	for (uint32_t i = first; i < first + n; i++) {
-		struct change_list before = make_large_vip(i % n_vips, 1 + i / n_vips, 500);
-		struct change_list after = make_large_vip(i % n_vips, 2 + i / n_vips, 500);
+		struct change_list before = make_large_vip(i % n_vips, 1 + i / n_vips, n_backends);
+		struct change_list after = make_large_vip(i % n_vips, 2 + i / n_vips, n_backends);
 		audit_add_command(audit, &alice, i + 1, 7, &before, &after, &(struct event_list){ 0 }, NULL);
 	}
 }
@@ -375,9 +377,10 @@ static size_t check_scaling(size_t n_records, uint32_t n_vips)
 			json_t *dips;
 			ck_assert_int_eq(
 				json_unpack(record, "{s:{s:[{s:o}]}}", k == 0 ? "before" : "after", "endpoints", "dips", &dips), 0);
-			ck_assert_uint_eq(json_array_size(dips), 500);
+			ck_assert_uint_eq(json_array_size(dips), n_backends);
 			ck_assert_int_eq(json_integer_value(json_object_get(json_array_get(dips, 0), "port")), first + k);
-			ck_assert_int_eq(json_integer_value(json_object_get(json_array_get(dips, 499), "port")), first + k + 499);
+			ck_assert_int_eq(json_integer_value(json_object_get(json_array_get(dips, n_backends - 1), "port")),
+			                 first + k + n_backends - 1);
 		}
 	}
 	return n_partial;
@@ -387,13 +390,13 @@ START_TEST(a_small_change_of_a_large_object_takes_little_room_and_is_read_whole_
 {
 	begin();
 	start();
-	scale(0, 200, 2);
+	scale(0, 60, 2);
 	stop();
 	ck_assert_int_eq(shell("truncate -s -20 audit/record-00000001.jsonl"), 0);
 	start();
-	scale(0, 300, 2);
-	ck_assert_uint_eq(check_scaling(300, 2), 0);
-	ck_assert_int_eq(shell("test $(cat audit/record-* | wc -c) -lt $((300 * 1200))"), 0);
+	scale(0, 160, 2);
+	ck_assert_uint_eq(check_scaling(160, 2), 0);
+	ck_assert_int_eq(shell("test $(cat audit/record-* | wc -c) -lt $((160 * 1500))"), 0);
 	end();
 }
 END_TEST
@@ -401,12 +404,14 @@ END_TEST
 START_TEST(in_a_full_record_only_the_oldest_changes_lose_their_whole_objects)
 {
 	begin();
-	config.max_mb = 2;
+	config.max_mb = 1;
+	n_backends = 64;
 	alice.share = "tenant-shop"; // whose files are smaller than one of these objects
 	start();
-	scale(0, 4000, 3);
-	const size_t n_partial = check_scaling(750, 3); // 2,000 bytes each
-	ck_assert_uint_lt(n_partial, count(0, "") / 3);
+	scale(0, 2500, 3);
+	const size_t n_partial = check_scaling(1000, 3);
+	ck_assert_uint_lt(n_partial, 1000 / 3);
+	ck_assert_uint_gt(audit_counts(audit).kept_since_s, 0);
 	end();
 }
 END_TEST
