@@ -25,6 +25,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/placement.c
   core/config/port_guard.c
   core/config/route_table.c
+  core/connection_log/subjects.c
   core/counters.c
   core/direct_vips.c
   core/duplicates.c
@@ -56,6 +57,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/flows.c
   core/path/conntrack/idle_resets.c
   core/path/conntrack/limits.c
+  core/path/conntrack/logging.c
   core/path/conntrack/losses.c
   core/path/conntrack/metering.c
   core/path/conntrack/opening.c
@@ -192,6 +194,8 @@ ananta_library(agent_io SOURCES
   io/claim_control.c
   io/config.c
   io/connection_lister.c
+  io/connection_log/connection_log.c
+  io/connection_log/log_files.c
   io/owner_reporter.c
   io/control/control.c
   io/control/control_alarms.c

@@ -23,6 +23,7 @@
 #include "hostagent/bpf/builds.h"
 #include "hostagent/dpdk/flow_growth.h"
 #include "hostagent/io/agent_watchdog.h"
+#include "hostagent/io/connection_log/connection_log.h"
 #include "hostagent/io/control/control.h"
 #include "hostagent/io/flows/flow_files.h"
 #include "hostagent/io/loader/steered.h"
@@ -56,6 +57,7 @@ static void on_signal(uv_signal_t *handle, int number)
 	program_close_signals(&p->signals);
 	failover_watch_destroy(p->failover_watch);
 	control_destroy(p->control);
+	connection_log_stop(p->config.connection_log);
 }
 
 // The clock of the flows' ages: it goes on while no agent runs.
@@ -130,6 +132,19 @@ static int start_data_plane(struct program *p, struct error *err)
 	return data_plane_start(&config, &p->dp, err);
 }
 
+// systemd names the directory of the unit's LogsDirectory in this variable.
+static int create_connection_log(struct program *p, struct error *err)
+{
+	struct agent_file_config *c = &p->config;
+	const char *dir = getenv("LOGS_DIRECTORY");
+	const struct log_files_config config = { .host = c->node.name,
+		                                     .dir = dir != nullptr ? dir : "/var/log/ananta-agent",
+		                                     .max_mb = c->log_max_mb,
+		                                     .max_days = c->log_max_days };
+	c->connection_log = connection_log_create(&p->loop, p->dp, &config);
+	return c->connection_log != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory for the connection log");
+}
+
 static int start(struct program *p, struct error *err)
 {
 	p->handles = addr_handles_create();
@@ -151,6 +166,8 @@ static int start(struct program *p, struct error *err)
 		code = watchdog_process_create(&agent_watchdog, p->config.node.name, p->config.watchdog_ms, &p->watchdog, err);
 	if (code == 0)
 		code = start_data_plane(p, err);
+	if (code == 0)
+		code = create_connection_log(p, err);
 	if (code == 0)
 		code = control_create(&p->loop, &p->config, &p->flows, p->dp, p->shared, p->handles, &p->control, err);
 	if (code != 0)
@@ -208,10 +225,12 @@ static int run(struct program *p, const char *path)
 		readiness_start(&p->readiness, &p->loop, control_check_start, p->control);
 	} else {
 		program_close_signals(&p->signals);
+		connection_log_stop(p->config.connection_log);
 	}
 	uv_run(&p->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&p->loop);
 	data_plane_stop(p->dp);
+	connection_log_destroy(p->config.connection_log);
 	watchdog_process_destroy(p->watchdog);
 	for (uint32_t i = 0; i < AGENT_WORKERS_MAX; i++)
 		snat_destroy(p->snats[i]);

@@ -319,6 +319,7 @@ static const struct field_word failover_words[] = { { "keep", false }, { "close"
 static const struct field_word failback_words[] = { { "auto", false }, { "manual", true }, { nullptr, 0 } };
 static const struct field_word self_source_words[] = { { "link-local", false }, { "vip", true }, { nullptr, 0 } };
 static const struct field_word assign_words[] = { { "never", false }, { "active", true }, { nullptr, 0 } };
+static const struct field_word log_words[] = { { "none", false }, { "all", true }, { nullptr, 0 } };
 static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { nullptr, 0 } };
 
 static const struct field name_fields[] = { { .type = FIELD_TEXT, AT(listed_name, name) } };
@@ -411,6 +412,9 @@ static const struct field vip_fields[] = {
 	{ "when_no_endpoint", .type = FIELD_WORD, AT(vip_config, refuses_other_ports), .words = when_no_endpoint,
 	  .example = "\"refuse\"",
 	  .text = "if a port or protocol has no endpoint: `drop` new connections silently, or `refuse` them" },
+	{ "connection_log", .type = FIELD_WORD, AT(vip_config, logs_connections), .words = log_words, .example = "\"all\"",
+	  .feature = FEATURE_CONNECTION_LOG,
+	  .text = "`all`: agents [log](../guides/connection-log.md) the VIP's connections" },
 	{ "tcp_s", NUMBER(vip_config, idle_tcp_s), LIMIT_IDLE_MIN_S, LIMIT_IDLE_S, 0, "s", "600",
 	  "the idle timeout of established TCP connections", .group = "idle", .otherwise = "7440" },
 	{ "udp_s", NUMBER(vip_config, idle_udp_s), LIMIT_IDLE_MIN_S, LIMIT_IDLE_S, 0, "s", "60",

@@ -257,6 +257,7 @@ struct vip_config {
 	uint32_t n_unknown; // bytes
 	uint8_t *unknown; // what a newer program has set and this one only keeps (common/wire/pb_unknown.h)
 	bool idle_resets; // and tells both ends of that connection by a RST
+	bool logs_connections; // the leader also sets it on the way to an agent, if the tenant asks for the log
 	uint32_t weight; // of its fair share of an overloaded mux; 0: as many as the DIPs of its longest list
 	struct vip_limits limits;
 	enum overload_policy on_overload;
@@ -266,7 +267,8 @@ struct vip_config {
 	bool is_reserved; // its tenant keeps the address while nothing uses it
 	char preferred[NAME_BYTES]; // with stays_at_holder: the mux that holds the address whenever it can serve; "": none
 	char sync_group[NAME_BYTES]; // likewise: the tenant's VIPs with this value, or with this name, have one holder
-	// Only managers use these (pools/vip_name.h), but muxes get the name with stays_at_holder. Each may be empty.
+	// Only managers use these (pools/vip_name.h), but muxes get the name with stays_at_holder, and agents with
+	// logs_connections. Each may be empty.
 	char name[VIP_NAME_BYTES];
 	char pool[NAME_BYTES];
 	char owner[NAME_BYTES];

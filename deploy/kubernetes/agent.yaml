@@ -77,6 +77,7 @@ spec:
           volumeMounts:
             - { name: identity, mountPath: /var/lib/ananta-node }
             - { name: state, mountPath: /run/ananta }
+            - { name: log, mountPath: /var/log/ananta-agent }
             - { name: dpdk, mountPath: /run/dpdk }
             - { name: sysctl, mountPath: /host/proc/sys/net }
             - { name: tun, mountPath: /dev/net/tun }
@@ -113,6 +114,8 @@ spec:
           hostPath: { path: /var/lib/ananta-node, type: DirectoryOrCreate }
         - name: state
           hostPath: { path: /run/ananta, type: DirectoryOrCreate }
+        - name: log
+          hostPath: { path: /var/log/ananta-agent, type: DirectoryOrCreate }
         - name: dpdk
           emptyDir: {}
         # The program configures its own interfaces, and a container's /proc/sys is read-only.

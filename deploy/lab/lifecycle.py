@@ -179,7 +179,8 @@ class Lab:
         kept = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
         if node.kind == "mgr" and self.settings.get("preload"):
             kept["LD_PRELOAD"] = self.settings["preload"]
-        return {**kept, "PATH": DEFAULT_PATH, "LANG": "C.UTF-8", "RUNTIME_DIRECTORY": self.node_directory(node)}
+        directory = self.node_directory(node)
+        return {**kept, "PATH": DEFAULT_PATH, "LANG": "C.UTF-8", "RUNTIME_DIRECTORY": directory, "LOGS_DIRECTORY": f"{directory}/log"}
 
     def control(self, cluster=1):
         self.require()

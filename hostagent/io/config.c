@@ -64,6 +64,23 @@ static void read_flows(struct agent_file_config *c, struct json_reader *r)
 	c->max_dip_evictable = (uint32_t)max_dip_evictable;
 }
 
+static void read_connection_log(struct agent_file_config *c, struct json_reader *r)
+{
+	uint64_t max_mb = 256;
+	uint64_t max_days = 30;
+	json_t *object = json_reader_object(r, "connection_log", false);
+	if (object != nullptr) {
+		struct json_reader block;
+		json_reader_init(&block, object, "connection_log.", r->err);
+		json_reader_u64_or(&block, "max_mb", 16, 1u << 20, &max_mb);
+		json_reader_u64_or(&block, "max_days", 1, 3660, &max_days);
+		if (json_reader_finish(&block) != 0)
+			return;
+	}
+	c->log_max_mb = (uint32_t)max_mb;
+	c->log_max_days = (uint32_t)max_days;
+}
+
 static void read_own(struct agent_file_config *c, struct json_reader *r)
 {
 	uint64_t max_vms = AGENT_PORTS_MAX;
@@ -77,6 +94,7 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 	if (strcmp(c->vm_driver, "af_xdp") != 0 && strcmp(c->vm_driver, "af_packet") != 0)
 		json_reader_fail(r, "vm_driver", "must be \"af_xdp\" or \"af_packet\"");
 	read_flows(c, r);
+	read_connection_log(c, r);
 	json_reader_u64_or(r, "max_vms", 1, AGENT_PORTS_MAX, &max_vms);
 	json_reader_u64_or(r, "workers", 1, AGENT_WORKERS_MAX, &n_workers);
 	json_reader_bool_or(r, "proxy_arp", &c->proxy_arp);

@@ -2,7 +2,8 @@
 //
 //   "local_socket": "/run/ananta/agent.sock", "state_dir": "/run/ananta/agent", "vm_driver": "af_xdp",
 //   "max_flows": 1048576, "max_dip_flows": 524288, "max_dip_loose_flows": 262144, "max_vms": 1024, "workers": 1, "mss": 1540, "proxy_arp": false,
-//   "probe_address": "169.254.1.1", "probe_address6": "fd00:a9fe:101::1", "watchdog_ms": 5000, "boot_state": true
+//   "probe_address": "169.254.1.1", "probe_address6": "fd00:a9fe:101::1", "watchdog_ms": 5000, "boot_state": true,
+//   "connection_log": { "max_mb": 256, "max_days": 30 }
 //   "bgp", and with it "routes", as of a mux (common/bgp/bgp_config.h)
 //
 // All but local_socket and state_dir have these defaults (one DIP's part of max_flows is a half, and a quarter of evictable ones); `mss` is at most what `mtu` leaves beside outer header, IP and TCP (60
@@ -23,6 +24,8 @@ struct agent_file_config {
 	uint32_t max_dip_flows;
 	uint32_t max_dip_evictable;
 	uint32_t watchdog_ms; // without progress, after which the agent is killed; 0: never
+	uint32_t log_max_mb; // of the connection log, like the next one
+	uint32_t log_max_days;
 	uint16_t max_vms;
 	uint16_t mss;
 	bool keeps_boot_state;
@@ -34,6 +37,7 @@ struct agent_file_config {
 	struct bgp_file_config bgp;
 	struct routes_config routes; // with `bgp`
 	struct bgp_book *bgp_book; // once session_guard_begin has made it; else NULL
+	struct connection_log *connection_log; // likewise, once connection_log_create has
 };
 
 // Reads and checks a whole file. ERR_INVALID or ERR_IO with the file, the field and what is right.

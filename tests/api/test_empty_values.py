@@ -20,12 +20,12 @@ MAY_BE_NULL = {
     "move.prepare": "mac take_interface",
     "host.set": "addresses outside outside_ports prefixes tenants max_dips",
     "host.prefixes": "add remove",  # a request with neither is refused
-    "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb max_networks max_addresses exempt",  # a merge patch, in which null removes
+    "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb max_networks max_addresses exempt connection_log",  # a merge patch, in which null removes
     "vip.publish": "snat probe as_is tenant address pool network labels announce serve prefer sync_group on_failover self_source assign_address "
                    "when_all_down replace take_over backup backup_probe ordered failback balance min_backends "
-                   "affinity affinity_timeout_s after_drain max_connections max_client_connections",
+                   "affinity affinity_timeout_s after_drain connection_log max_connections max_client_connections",
     "vip.set": "serve prefer sync_group on_failover failback self_source assign_address balance min_backends "
-               "affinity affinity_timeout_s after_drain max_connections max_client_connections",
+               "affinity affinity_timeout_s after_drain connection_log max_connections max_client_connections",
     "vip.add_backend": "port weight backup priority probe",
     "connection.close": "all",
     "vip.move": "to",

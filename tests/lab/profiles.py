@@ -20,8 +20,9 @@ class Profile:
                 *(["--shared-uplinks", self.shared_uplinks] if self.shared_uplinks else [])]
 
 
-OF_VMS = ("test_addresses", "test_affinity", "test_balancing", "test_capture", "test_changes", "test_endpoints", "test_fastpath", "test_guests",
-          "test_ipv6", "test_moves", "test_packets", "test_plain_traffic", "test_port_reuse", "test_snat", "test_transfers", "test_udp", "test_walls")
+OF_VMS = ("test_addresses", "test_affinity", "test_balancing", "test_capture", "test_changes", "test_connection_log", "test_endpoints", "test_fastpath",
+          "test_guests", "test_ipv6", "test_moves", "test_packets", "test_plain_traffic", "test_port_reuse", "test_snat", "test_transfers", "test_udp",
+          "test_walls")
 PROFILES = {
     "steady": Profile("steady", is_in_memory=True, big_mib=16),
     "shared": Profile("steady", is_in_memory=True, big_mib=16, shared_uplinks=9, modules=OF_VMS),

@@ -133,7 +133,7 @@ class Systemd(Machines, LabTest):
         self.start(machine)
         eventually(self.lab.is_well, "the VMs are attached again")
         self.assert_unit_is_good(machine)
-        self.assert_writes_only(machine, "/run/ananta")
+        self.assert_writes_only(machine, "/run/ananta", "/var/log/ananta-agent")
         download = self.lab.start_download(self.vip)
         watch = self.watch("vm1-1", "tcp dport 8080")
         eventually(lambda: watch.packets() > 100, "the download runs")
@@ -303,7 +303,7 @@ class OwnLabs(Machines):
         eventually(lambda: mux.show("MainPID") != pid and mux.state() == "active", "the mux has a new tap")
         for machine in (manager, host, mux):
             self.assert_unit_is_good(machine)
-        self.assert_writes_only(host, "/etc/bird", "/run/ananta")
+        self.assert_writes_only(host, "/etc/bird", "/run/ananta", "/var/log/ananta-agent")
 
     def test_af_packet_a_tap_and_a_vhost_user_socket_of_root_work_in_the_sandbox(self):
         self.lab = Labs.make("y", managers=1, muxes=1, hosts=1, vms=0, guests=2).up("--timeout", 120, "--driver", "af_packet")

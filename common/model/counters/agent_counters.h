@@ -154,6 +154,8 @@
 	X(kernel_repairs, COUNTER, "Times that the program restored its routes, addresses, links or filters after another program changed them.") \
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
 	X(role_notices_stale, COUNTER, "Role notices that were late or replayed, or whose mux's clock is over a minute off.") \
+	X(connection_log_lines, COUNTER, "Lines written to the connection log.") \
+	X(connection_log_lost, COUNTER, "Lines left out of the connection log for lack of room.") \
 	X(hosts_known, GAUGE, "Hosts that the agent knows: its own, its peers in moves, and those outside hosts.prefixes.") \
 	X(vms_displaced, GAUGE, "VMs with a DIP outside the routes.prefixes of their host, which needs a route of its own.") \
 	X(state_unsaved, GAUGE, "1 while changes are missing from the saved state that a start without managers would use.") \

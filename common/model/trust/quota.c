@@ -15,6 +15,7 @@ static const struct field quota_fields[] = {
 	{ NUMBER(quota, max_addresses) },
 	{ LIST(FIELD_ARRAY, quota, exempt), .most = LIMIT_EXEMPTIONS, .record = &open_port_record,
 	  .feature = FEATURE_OPERATOR_RULES },
+	{ .type = FIELD_FLAG, AT(quota, logs_connections), .feature = FEATURE_CONNECTION_LOG },
 	{ UNKNOWN(quota) },
 };
 const struct record quota_record = { "a quota", RECORD(quota_fields) };
@@ -28,6 +29,8 @@ uint64_t quota_hash(const void *object)
 		hash_add_number(&hash, quota->most[k]);
 	if (quota->max_networks != 0 || quota->max_addresses != 0) // stored logs hold the tags of quotas without them
 		hash_add_number(&hash, (uint64_t)quota->max_networks << 32 | quota->max_addresses);
+	if (quota->logs_connections)
+		hash_add_number(&hash, UINT64_MAX);
 	for (const struct open_port *x = quota->exempt; x < quota->exempt + quota->n_exempt; x++)
 		hash_add_number(&hash, (uint64_t)x->traffic.protocol << 32 | (uint32_t)x->traffic.first_port << 16 |
 		                           x->traffic.last_port);

@@ -25,6 +25,7 @@ struct quota {
 	uint32_t max_mb; // of its documents; 0: the default (manager/core/trust/share.h)
 	uint32_t max_networks; // 0: the default, as for the next one
 	uint32_t max_addresses; // in the IPv4 subnets of its networks
+	bool logs_connections; // agents log the connections of all its VMs and VIPs
 	uint32_t n_exempt;
 	struct open_port exempt[LIMIT_EXEMPTIONS]; // its VMs may begin these connections in spite of walls.blocked
 	struct unknown_fields unknown;

@@ -19,6 +19,7 @@ static const struct field policy_fields[] = {
 	{ NUMBER(dip_policy, named_parts), .feature = FEATURE_IGNORABLE },
 	{ LIST(FIELD_LIST, dip_policy, exempt), .most = LIMIT_EXEMPTIONS, .record = &open_port_record,
 	  .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(dip_policy, logs_connections), .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(dip_policy) },
 };
 const struct record dip_policy_record = { "a DIP's policy", RECORD(policy_fields) };
@@ -57,6 +58,7 @@ bool dip_policy_has_same_rules(const struct dip_policy *stored, const struct dip
 	struct dip_policy rest = *wanted;
 	rest.locator = stored->locator;
 	rest.firewall = stored->firewall;
+	rest.logs_connections = stored->logs_connections;
 	rest.n_exempt = stored->n_exempt;
 	rest.exempt = stored->exempt;
 	return fields_equal(&dip_policy_record, stored, &rest);

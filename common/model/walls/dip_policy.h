@@ -31,6 +31,7 @@ struct dip_policy {
 	uint64_t egress_bps;
 	enum firewall firewall; // the managers store FIREWALL_CLOSED only for a tenant's VM without groups
 	uint8_t named_parts; // of a request: it sets only these parts, for the whole NIC. 0: it replaces the policy
+	bool logs_connections; // only agents have it: the leader takes it from the tenant's quota
 	struct ip_addr
 		locator; // only agents have it: the leader fills in dip_info_published_locator as it sends the policy
 	uint32_t n_exempt;

@@ -158,6 +158,7 @@ agent:
     local_socket!: text
     state_dir!: text
     boot_state: flag
+    connection_log: { max_mb: number, max_days: number }
     max_vms: number
     max_flows: number
     max_dip_flows: number

@@ -55,6 +55,7 @@ spec:
             {{- include "ananta.hiddenKeys" (list "agent-tls") | nindent 12 }}
             {{- end }}
             - { name: state, mountPath: /run/ananta }
+            - { name: log, mountPath: /var/log/ananta-agent }
             {{- include "ananta.packetMounts" . | nindent 12 }}
         {{- if .Values.outsideSite }}
         # Joins again when the node gets another address. The agent then restarts.
@@ -78,6 +79,8 @@ spec:
           hostPath: { path: {{ ternary $files "/var/lib/ananta-site/etc" .Values.outsideSite }}, type: DirectoryOrCreate }
         - name: state
           hostPath: { path: /run/ananta, type: DirectoryOrCreate }
+        - name: log
+          hostPath: { path: /var/log/ananta-agent, type: DirectoryOrCreate }
         {{- include "ananta.packetVolumes" . | nindent 8 }}
 {{- end }}
 {{- /* A container that runs `anantactl kubernetes VERB`. It takes a list: the context, the verb, and the request for CPU. */}}

@@ -214,7 +214,7 @@ static void set_walls(struct config_build *b)
 			continue;
 		if (c->network_of_port[port] != NULL)
 			d->to_vm = &c->network_of_port[port]->to_vm;
-		c->has_walls[port] |= d->has_lists || d->rules[RULE_IN] != NULL || d->blocked != nullptr;
+		c->has_walls[port] |= d->has_lists || d->rules[RULE_IN] != NULL || d->blocked != nullptr || d->is_logged;
 		c->has_egress_limit[port] |= d->packet_price != 0 || d->bits_price != 0;
 	}
 }

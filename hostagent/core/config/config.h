@@ -353,7 +353,7 @@ struct agent_config {
 	struct ground_map grounds;
 	uint64_t serial; // changes when flows must be judged again; never 0
 	bool has_egress_limits;
-	// A DIP behind the port has security groups, or serves a VIP with access lists.
+	// A DIP behind the port has security groups, serves a VIP with access lists, or has its connections logged.
 	bool has_walls[AGENT_PORTS_MAX];
 	bool may_have_whole[AGENT_PORTS_MAX]; // a DIP behind the port has a whole VIP, or had one
 	bool has_egress_limit[AGENT_PORTS_MAX]; // of a DIP behind the port
@@ -384,6 +384,8 @@ struct agent_config {
 	// It is also true of martians, so that the burst path asks once for both.
 	bool is_unusual[2][256];
 	struct addr_map vip_options; // VIP -> enum vip_option, if it has any
+	uint32_t n_logged_vips; // that ask for the connection log
+	const struct log_table *log_table; // borrowed (connection_log/subjects.h); NULL: no connection is logged
 	bool has_reserves; // VMs of several tenants are here
 	struct port_tenancy tenancy[AGENT_PORTS_MAX];
 	// agent_config_place fills these (placement.h). They are all 0 with one shard.

@@ -251,6 +251,7 @@ void config_count_vip(struct config_build *b, const struct vip_config *vip, cons
 		count_snat(b, vip, by);
 	if (vip->stays_at_holder)
 		b->config->holder_digest ^= (uint32_t)hash_bytes(&vip->vip, sizeof vip->vip, 0);
+	b->config->n_logged_vips += vip->logs_connections ? (uint32_t)by : 0;
 	count_idle(b, vip, by);
 	count_options(b, vip, by);
 	config_count_fastpath(b, vip, by);

@@ -44,6 +44,7 @@ struct dip_wall {
 	bool has_vm_lists; // it has whole VIPs, each with lists that hold at the DIP
 	bool has_open_vip; // it has a whole VIP without lists
 	bool is_closed; // rules[RULE_IN] has the open ports of its floating IPs, and rules[RULE_OUT] is NULL
+	bool is_logged; // its tenant or its floating IP asks for the connection log, so all its connections get flows
 	uint64_t tenant; // a seeded hash of the name; 0: none
 	const struct prefix_swap *to_vm; // of its network, which the snapshot owns and sets; NULL: it is no member
 	struct ruleset *rules[RULE_DIRECTIONS]; // NULL: every connection may begin

@@ -255,11 +255,26 @@ static int add_dip(struct build *b, const struct ip_addr *dip)
 	d->packet_price = pps != 0 ? allowance_price(pps) : 0;
 	d->bits_price = bps != 0 ? allowance_bits_price(bps) : 0;
 	b->walls->has_limits = b->walls->has_limits || pps != 0 || bps != 0;
-	if (b->store->settings.n_blocked > 0 && !dip_info_is_machine(store_lookup_dip(b->store, dip)))
+	const bool is_vm = !dip_info_is_machine(store_lookup_dip(b->store, dip));
+	d->is_logged = is_vm && policy->logs_connections;
+	if (b->store->settings.n_blocked > 0 && is_vm)
 		TRY(add_operator_rules(b, d, policy));
 	if (policy->n_groups > 0)
 		return add_groups(b, d, policy);
 	return dip_policy_is_closed(policy) ? add_implicit_group(b, d, dip) : 0;
+}
+
+static bool is_logged_floating_ip(const struct build *b, const struct vip_config *vip)
+{
+	return vip->logs_connections && vip_config_has_vm(vip) && is_local(b, &vip->vm.dip);
+}
+
+static bool has_logged_floating_ip(const struct build *b)
+{
+	for (uint32_t i = 0; i < b->store->vips.n; i++)
+		if (is_logged_floating_ip(b, store_vip(b->store, i)))
+			return true;
+	return false;
 }
 
 static int add_dips(struct build *b, const struct walls_source *source)
@@ -429,8 +444,11 @@ static int fill(struct build *b, const struct walls_source *source, uint32_t n_l
 	if (number_groups(b) != 0)
 		return ERR_LIMIT;
 	fill_rows(b);
-	const int code = add_dips(b, source);
-	return code != 0 || n_lists == 0 ? code : add_lists(b);
+	TRY(add_dips(b, source));
+	for (uint32_t i = 0; i < b->store->vips.n; i++)
+		if (is_logged_floating_ip(b, store_vip(b->store, i)))
+			wall_of_vm(b, store_vip(b->store, i))->is_logged = true;
+	return n_lists > 0 ? add_lists(b) : 0;
 }
 
 static bool asks_for_walls(const struct store *store)
@@ -449,7 +467,7 @@ int walls_build(const struct walls_source *source, struct walls **walls)
 	const uint32_t n_lists = count_lists(&b);
 	int code = 0;
 	*walls = nullptr;
-	if (!source->has_members && n_lists == 0 && !asks_for_walls(store)) {
+	if (!source->has_members && n_lists == 0 && !asks_for_walls(store) && !has_logged_floating_ip(&b)) {
 		walls_destroy(b.walls);
 		return 0;
 	}

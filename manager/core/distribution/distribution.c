@@ -114,7 +114,8 @@ static void leave_out_disowned(const struct store *store, struct vip_config *vip
 // Nodes have no use for these, and Fastpath brings a VIP to the hosts of other tenants.
 static void leave_out_naming(struct vip_config *vip, bool is_for_mux)
 {
-	if (!is_for_mux || !vip->stays_at_holder) // the addresses of one name have one holder
+	// The addresses of one name have one holder, and the connection log names the VIP.
+	if (is_for_mux ? !vip->stays_at_holder : !vip->logs_connections || vip_config_is_fastpath_vm(vip))
 		memset(vip->name, 0, sizeof vip->name);
 	memset(vip->pool, 0, sizeof vip->pool);
 	memset(vip->owner, 0, sizeof vip->owner);
@@ -146,6 +147,13 @@ static int add_exemptions(const struct store *store, struct dip_policy *policy)
 	return 0;
 }
 
+// A tenant's request for the connection log likewise travels with each of its policies and VIPs.
+static bool tenant_logs_connections(const struct store *store, const char *tenant)
+{
+	const struct quota *quota = store_lookup_quota(store, tenant);
+	return quota != nullptr && quota->logs_connections;
+}
+
 int distribution_personalise(const struct distribution *d, const struct store *store, struct change *c)
 {
 	const char *mux = d->audience == AUDIENCE_MUX ? d->node : NULL;
@@ -157,8 +165,12 @@ int distribution_personalise(const struct distribution *d, const struct store *s
 		change_fini(c);
 		return ERR_NO_MEMORY;
 	}
-	if (c->key.kind == OBJECT_DIP_POLICY && !c->is_delete)
+	if (c->key.kind == OBJECT_DIP_POLICY && !c->is_delete) {
 		add_locator(store, c->policy);
+		c->policy->logs_connections = tenant_logs_connections(store, c->policy->tenant);
+	}
+	if (c->key.kind == OBJECT_VIP && !c->is_delete && d->audience == AUDIENCE_AGENT)
+		c->vip->logs_connections |= tenant_logs_connections(store, c->vip->tenant);
 	if (c->key.kind == OBJECT_KEYS && !c->is_delete)
 		c->keys = keys_for(d, c->keys);
 	if (c->key.kind == OBJECT_VIP && !c->is_delete)

@@ -427,13 +427,21 @@ static void note_locator(struct cluster_state *s, const struct change *c)
 		         object_key_of(OBJECT_DIP_POLICY, policy));
 }
 
-// Notes a tenant's policies if this change of its quota may give them other exemptions (distribution_personalise).
-static void note_exemptions(struct cluster_state *s, const struct change *c)
+// Notes a tenant's policies and VIPs if this change of its quota may change what agents get with them
+// (distribution_personalise).
+static void note_quota(struct cluster_state *s, const struct change *c)
 {
 	const struct quota *old = store_lookup_quota(&s->store, c->key.name);
 	const uint64_t tenant = addr_index_key_of_name(c->key.name);
+	const bool switches_log = (old != nullptr && old->logs_connections) != (!c->is_delete && c->quota.logs_connections);
+	const struct ip_addr *vip;
 	const struct ip_addr *dip;
-	if ((old == nullptr || old->n_exempt == 0) && (c->is_delete || c->quota.n_exempt == 0))
+	for (uint32_t i = 0; switches_log && (vip = addr_index_at(&s->index.vips, tenant, i)) != nullptr; i++) {
+		add_note(&s->audiences, topic_id_of_vip(vip), object_key_of_addr(OBJECT_VIP, vip));
+		if (vip_config_is_fastpath_vm(store_lookup_vip(&s->store, vip)))
+			add_note(&s->audiences, s->audiences.single[TOPIC_FASTPATH_VMS]->id, object_key_of_addr(OBJECT_VIP, vip));
+	}
+	if (!switches_log && (old == nullptr || old->n_exempt == 0) && (c->is_delete || c->quota.n_exempt == 0))
 		return;
 	for (uint32_t i = 0; (dip = addr_index_at(&s->index.policies, tenant, i)) != nullptr; i++)
 		add_note(&s->audiences, topic_id_of_name(TOPIC_TENANT, c->key.name),
@@ -455,7 +463,7 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 	if (c->key.kind == OBJECT_DIP)
 		note_locator(s, c);
 	if (c->key.kind == OBJECT_QUOTA)
-		note_exemptions(s, c);
+		note_quota(s, c);
 	if (c->key.kind != OBJECT_DIP || audiences_find_cover(&a->settings, addr) != nullptr)
 		return a->topics.code;
 	const bool was_listed = store_lookup_address(&s->store, addr) != nullptr;

@@ -6,6 +6,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/model/shared_names.h"
+#include "hostagent/core/path/conntrack/logging.h"
 #include "tests/unit/hostagent/flow_block.h"
 
 const struct mac FIXTURE_GATEWAY_MAC = AGENT_GATEWAY_MAC;
@@ -98,6 +99,12 @@ static void use_config(struct agent_fixture *f)
 	struct snat_order gone = { .kind = SNAT_ORDER_VM_GONE };
 	uint32_t cursor = 0;
 	CHECK(agent_config_create(&f->store, f->host, 4, f->handles, f->config, &config, NULL) == 0);
+	if (f->agent.log != nullptr) {
+		struct log_table *previous = f->log_table;
+		CHECK(log_table_create(&f->subjects, &f->store, config, previous, &f->log_table) == 0);
+		log_table_destroy(previous);
+		config->log_table = f->log_table;
+	}
 	f->agent.config = config;
 	while (f->config != NULL && !addr_ref_is_none(gone.dip = agent_config_next_gone(f->config, config, &cursor)))
 		agent_snat_order(&f->agent, &gone);
@@ -226,8 +233,33 @@ void fixture_end_patience(struct agent *a)
 	}
 }
 
+void fixture_start_log(struct agent_fixture *f)
+{
+	f->agent.log = worker_log_create(f->agent.flows.capacity);
+	if (f->lines == nullptr)
+		f->lines = memory_array(LOG_QUEUE_LINES, sizeof *f->lines);
+}
+
+const char *fixture_take_events(struct agent_fixture *f)
+{
+	static const char *const events[] = { [LOG_BEGIN] = "begin", [LOG_END] = "end", [LOG_REFUSED] = "refused" };
+	static char text[512];
+	text[0] = '\0';
+	f->n_lines = log_queue_take(&f->agent.log->queue, f->lines);
+	for (const struct log_line *l = f->lines; l < f->lines + f->n_lines; l++) {
+		const size_t n = strlen(text);
+		text_format(text + n, sizeof text - n, "%s%s %s", n > 0 ? ", " : "", events[l->event], l->reason);
+		log_subject_unref(l->subject);
+	}
+	return text;
+}
+
 void fixture_fini(struct agent_fixture *f)
 {
+	memory_free(f->agent.log);
+	memory_free(f->lines);
+	log_table_destroy(f->log_table);
+	log_subjects_fini(&f->subjects);
 	snat_destroy(f->agent.snat);
 	agent_fragments_destroy(f->agent.fragments);
 	fastpath_destroy(f->agent.fastpath);

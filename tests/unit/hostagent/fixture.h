@@ -15,6 +15,7 @@
 // MAC addresses: the uplink is TEST_MAC_B, the gateway TEST_MAC_A, a VM 02:00:00:01:01:0b by its DIP.
 #pragma once
 
+#include "hostagent/core/connection_log/log_queue.h"
 #include "hostagent/core/path/agent.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/vip_builder.h"
@@ -29,6 +30,10 @@ struct agent_fixture {
 	void *block;
 	struct agent agent;
 	struct agent_packet held[AGENT_FRAGMENT_SLOTS]; // their frames are the test's
+	struct log_subjects subjects;
+	struct log_table *log_table;
+	uint32_t n_lines;
+	struct log_line *lines; // of the last fixture_take_events
 };
 
 #define FIXTURE_DATAGRAMS 64
@@ -53,6 +58,11 @@ void fixture_fini(struct agent_fixture *f);
 
 // Aborts unless the meters agree with the flows, and each connection has one outcome or awaits it.
 void fixture_check_meters(const struct agent *a);
+
+// Gives the agent an empty connection log, and the subjects of each later configuration.
+void fixture_start_log(struct agent_fixture *f);
+// Moves the log's lines to f->lines, and returns the first ones as a text like "begin new, end closed".
+const char *fixture_take_events(struct agent_fixture *f);
 
 // All 0 without such a meter.
 struct traffic_counts fixture_traffic(const struct agent_fixture *f, const struct traffic_key *key);

@@ -159,6 +159,22 @@ START_TEST(a_third_priority_and_a_second_instance_wait_for_all_programs)
 }
 END_TEST
 
+START_TEST(the_connection_log_waits_for_all_programs)
+{
+	begin();
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	CHECK_RUN(ATTACH(1) " && ctl vip create web --address 203.0.113.10 --port 80 --to vm1", 3, "created");
+	CHECK_RUN("ctl vip set web --connection-log all", 1, "knows schema 16, not 17");
+	CHECK_RUN("ctl tenant set shop --connection-log all", 1, "knows schema 16, not 17");
+	upgrade_manager();
+	CHECK_RUN("ctl tenant set shop --connection-log all", 0, "raises the site's schema");
+	CHECK_RUN("ctl tenant list -o json", 0, "\"connection_log\": \"all\"");
+	CHECK_RUN("ctl vip set web --connection-log all", 0, "applied");
+	ck_assert(!connect_mux(SCHEMA_OLDEST));
+	end();
+}
+END_TEST
+
 START_TEST(a_connection_limit_waits_for_all_programs)
 {
 	begin();
@@ -229,5 +245,5 @@ END_TEST
 SUITE_MAIN("too early", vms_are_closed_only_from_finalize_on_and_once_all_nodes_know_it,
            a_new_setting_raises_the_schema_once_all_programs_know_it, a_rule_of_the_operator_waits_for_all_nodes,
            a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing,
-           a_third_priority_and_a_second_instance_wait_for_all_programs, a_connection_limit_waits_for_all_programs,
-           finalize_waits_for_a_mux_that_would_miss_an_inherited_value)
+           a_third_priority_and_a_second_instance_wait_for_all_programs, the_connection_log_waits_for_all_programs,
+           a_connection_limit_waits_for_all_programs, finalize_waits_for_a_mux_that_would_miss_an_inherited_value)

@@ -22,7 +22,7 @@ static HOT_PATH bool passes_walls(struct agent *a, const struct packet *p, enum 
 		return flow_entry_is_steady(*ret_flow, direction, 0);
 	struct flow_tuple t = packet_tuple(p, direction);
 	t.vip = t.dip = p->dip;
-	return !walls_want_flow(a, &t);
+	return !agent_wants_flow(a, &t);
 }
 
 static HOT_PATH void rewrite_whole(const struct agent *a, struct agent_packet *io, const struct agent_whole *w,

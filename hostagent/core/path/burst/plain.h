@@ -47,7 +47,7 @@ APART static bool plain_burst_is_tracked(const struct agent *a, const struct age
 {
 	const struct packet view = plain_burst_view(p, origin, is_ip6);
 	const struct flow_tuple tuple = packet_tuple(&view, packet_direction(&view));
-	return walls_want_flow(a, &tuple);
+	return agent_wants_flow(a, &tuple);
 }
 
 // ---- From the uplink ----
@@ -238,7 +238,7 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, const struct age
 	const uint32_t candidate = flow_table_prefetch_entry(&a->flows, flow_table_hash(&a->flows, &key));
 	if (candidate == FLOW_NO_CANDIDATE) {
 		const struct flow_tuple tuple = packet_tuple(&view, FLOW_INBOUND);
-		return !needs_flow && agent_owns_port(a, port) && !walls_want_flow(a, &tuple);
+		return !needs_flow && agent_owns_port(a, port) && !agent_wants_flow(a, &tuple);
 	}
 	struct flow_entry *e = plain_burst_flow(a, &view, candidate, FLOW_INBOUND);
 	if (e == nullptr)

@@ -72,6 +72,8 @@ APART static bool lack_room(struct agent *a, struct agent_packet *io, enum drop_
 	d.by = p->origin == FROM_VM ? BY_SNAT : BY_ENDPOINT;
 	d.tuple = tuple_of(p, packet_direction(p), p->ip.is_ip6);
 	commit_lack_room(a, p, &d, reason);
+	if (logging_is_on(a))
+		logging_on_dropped(a, &io->in, &d);
 	output(a, io, &d);
 	return true;
 }
@@ -84,6 +86,8 @@ APART static bool lack_port(struct agent *a, struct agent_packet *io, enum snat_
 	d.by = BY_SNAT;
 	commit_lack_port(io, &d, outcome, choice);
 	commit_count_held(a, io, &d);
+	if (logging_is_on(a))
+		logging_on_dropped(a, &io->in, &d);
 	output(a, io, &d);
 	return true;
 }

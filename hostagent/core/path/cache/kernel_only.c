@@ -49,6 +49,8 @@ void kernel_only_begin(struct agent *a, struct shared_record *r, const struct fl
 {
 	r->kernel_only_state = (uint8_t)state;
 	r->seen_s = a->flows.now_s;
+	if (logging_is_on(a))
+		logging_on_kernel_only(a, t, state);
 	if (state != FLOW_UDP)
 		return;
 	r->meter = meter;
@@ -85,7 +87,7 @@ static enum drop_reason make_room(struct agent *a, struct decision *d, enum flow
 	if (!opening_plan(a, d, state == FLOW_SYN ? CLAIM_DELIVERED : CLAIM_LATEST, state, OPENS_BY_FILTER))
 		return DROP_FLOW_CONFLICT;
 	for (uint32_t i = 0; i < d->n_displaced; i++)
-		agent_flow_remove(a, flow_to_change(a, d->displaced[i]));
+		agent_flow_end(a, flow_to_change(a, d->displaced[i]), FLOW_END_REPLACED);
 	counter_add(&a->counters.flows_replaced, d->n_displaced);
 	const enum drop_reason reason = agent_flows_make_room(a, &d->tuple, true);
 	// The machine has accepted that connection by now, so it would hang without a flow.

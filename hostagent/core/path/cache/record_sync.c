@@ -225,6 +225,8 @@ static uint16_t open_flow(struct agent *a, const struct dirty_record *n)
 	struct flow_entry *flow = kernel_only_add_entry(a, n->record, &n->tuple, first_state(n));
 	if (flow == nullptr) {
 		metering_on_rejected(a, meter, n->tuple.remote, attempt_of(n), TRAFFIC_LIMITED);
+		if (logging_is_on(a))
+			logging_on_kernel_only(a, &n->tuple, FLOW_FREE);
 		return meter;
 	}
 	commit_note_opening(a, &n->tuple, OPENS_NEW);
@@ -239,7 +241,7 @@ static uint16_t follow_flow(struct agent *a, const struct dirty_record *n)
 	const bool opens = r->is_new && has_event(n, EVENT_ASKED);
 	if (opens && flow != nullptr && replaces(n, flow)) {
 		counter_add(&a->counters.flows_replaced, 1);
-		agent_flow_remove(a, flow_to_change(a, flow));
+		agent_flow_end(a, flow_to_change(a, flow), FLOW_END_REPLACED);
 		flow = nullptr;
 	}
 	if (opens && flow == nullptr)

@@ -20,6 +20,7 @@ COLD_PATH static void log_refusal(struct agent *a, const struct packet *p, const
 	const enum drop_reason reason = d->reason;
 	const bool is_in = reason == DROP_GROUP_IN || reason == DROP_VM_CLOSED || reason == DROP_ACCESS_DENIED;
 	struct refusal_kind kind = { .protocol = t->protocol, .direction = is_in ? RULE_IN : RULE_OUT, .reason = reason };
+	kind.is_midstream = t->protocol == IP_PROTO_TCP && !tcp_is_syn(p->ip.tcp_flags);
 	addr_handles_expand(agent_handles(a), t->dip, kind.dip.bytes);
 	if (t->remote6 != nullptr)
 		memcpy(kind.remote.bytes, t->remote6, IP6_ADDR_BYTES);
@@ -61,9 +62,9 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 	if ((d->notes & NOTE_STALE) != 0 && decision_opens(d) && d->opening == OPENS_OTHER_PORT)
 		metering_on_response(a, d->stale, d->rewrite == REWRITE_QUOTED ? TRAFFIC_REFUSED : TRAFFIC_COMPLETED);
 	if ((d->notes & NOTE_STALE) != 0)
-		agent_flow_remove(a, flow_to_change(a, d->stale));
+		agent_flow_end(a, flow_to_change(a, d->stale), FLOW_END_REPLACED);
 	for (uint32_t i = 0; i < d->n_displaced; i++)
-		agent_flow_remove(a, flow_to_change(a, d->displaced[i]));
+		agent_flow_end(a, flow_to_change(a, d->displaced[i]), FLOW_END_REPLACED);
 	counter_add(&a->counters.flows_replaced, d->n_displaced);
 	if ((d->notes & NOTE_PASSING) != 0)
 		passing_commit(a, p, d);
@@ -90,6 +91,8 @@ static void touch(struct agent *a, const struct packet *p, struct flow_entry *fl
 
 static void revive(struct agent *a, const struct packet *p, struct flow_entry *flow)
 {
+	if (logging_is_on(a))
+		logging_on_revived(a, flow);
 	agent_flow_change_state(a, flow, flow->protocol == IP_PROTO_TCP ? FLOW_ESTABLISHED : FLOW_UDP);
 	touch(a, p, flow);
 }
@@ -153,8 +156,11 @@ void commit(struct agent *a, const struct agent_packet *io, struct decision *d)
 	case OP_REJECTED: metering_on_response(a, d->flow, TRAFFIC_REFUSED); break;
 	case OP_IDLE_RESET: on_idle_answer(a, p, flow_to_change(a, d->flow)); break;
 	case OP_ABORTED: failover_on_segment(a, p, flow_to_change(a, d->flow)); break;
-	case OP_OPEN:
-	case OP_TRY_OPEN: open_flow(a, io, d); return;
+	case OP_TRY_OPEN:
+		if (d->opening == OPENS_LOGGED && !logging_has_room(a, p, d))
+			return;
+		[[fallthrough]];
+	case OP_OPEN: open_flow(a, io, d); return;
 	case OP_OPEN_SNAT: (void)commit_open(a, io, d, true); break;
 	}
 	if (d->by != BY_NETWORK)

@@ -80,6 +80,7 @@ static HOT_PATH void commit_note_opening(struct agent *a, const struct flow_tupl
 	case OPENS_ADOPTED: counter_add(&c->flows_adopted, 1); break;
 	case OPENS_BY_SERVICE: counter_add(&c->flows_begun_by_service, 1); break;
 	case OPENS_SNAT: counter_add(&c->snat_flows, 1); break;
+	case OPENS_LOGGED:
 	case OPENS_TRACKED: counter_add(&c->flows_tracked, 1); break;
 	case OPENS_SELF_CALL:
 		counter_add(&c->flows_to_self, 1);
@@ -109,6 +110,8 @@ static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct
 		flow_review_on_other_port(a, flow);
 	if (t->remote_port == FASTPATH_PORT && opening != OPENS_SELF_CALL)
 		fastpath_watch(a, flow);
+	if (logging_is_on(a))
+		logging_on_opened(a, flow, p);
 	return flow;
 }
 

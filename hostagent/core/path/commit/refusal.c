@@ -32,7 +32,7 @@ bool commit_refuse_ack(struct agent *a, const struct packet *p, struct decision 
 	metering_on_ack_over_limit(a, flow);
 	if (flow_entry_has_fastpath(flow))
 		fastpath_leave(a, flow);
-	agent_flow_change_state(a, flow, FLOW_FORBIDDEN);
+	agent_flow_forbid(a, flow, d->reason == DROP_BACKEND_FULL ? FLOW_END_BACKEND_FULL : FLOW_END_CLIENT_LIMIT);
 	failover_on_segment(a, p, flow);
 	return true;
 }

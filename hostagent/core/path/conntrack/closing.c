@@ -14,11 +14,11 @@ void closing_close_flow(struct agent *a, struct flow_entry *e)
 	if (tuple.protocol == IP_PROTO_TCP) {
 		if (flow_entry_has_fastpath(e))
 			fastpath_leave(a, e);
-		agent_flow_change_state(a, e, FLOW_FORBIDDEN);
+		agent_flow_forbid(a, e, FLOW_END_ABORTED);
 		flow_entry_see(&a->flows, e);
 		failover_review(a, e);
 	} else {
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_ABORTED);
 	}
 	if (may_be_remembered)
 		stick_table_remove(&a->sticks, &key);

@@ -119,7 +119,7 @@ static void stop_flow(struct agent *a, struct flow_entry *e)
 	counter_add(&a->counters.failover_resets, 1);
 	if (flow_entry_has_fastpath(e))
 		fastpath_leave(a, e);
-	agent_flow_change_state(a, e, FLOW_FORBIDDEN);
+	agent_flow_forbid(a, e, FLOW_END_FAILOVER);
 }
 
 // An earlier process may have aborted the connection, too.

@@ -76,8 +76,10 @@ APART static void take_back(struct agent *a, const struct flow_entry *e, bool ha
 	record_table_end_permit(a->records, &tuple, has_ended);
 }
 
-void agent_flow_remove(struct agent *a, struct flow_entry *e)
+void agent_flow_end(struct agent *a, struct flow_entry *e, enum flow_end why)
 {
+	if (logging_is_on(a))
+		logging_on_removed(a, e, why);
 	if (__builtin_expect(a->cache != nullptr, 0))
 		take_back(a, e, true);
 	if (flow_entry_is_snat(e) && a->snat != nullptr) {
@@ -97,7 +99,7 @@ void agent_flow_remove(struct agent *a, struct flow_entry *e)
 
 #define EXPIRED_TOGETHER 16u
 
-// What agent_flow_remove will look at is on its way.
+// What agent_flow_end will look at is on its way.
 static void prefetch_removal(const struct agent *a, const struct flow_entry *e)
 {
 	flow_table_prefetch_removal(&a->flows, e);
@@ -137,7 +139,7 @@ uint32_t agent_flows_expire(struct agent *a, uint32_t budget, bool has_time)
 			if (flow_state_is_query(flow_entry_state(expired[i])) && flow_entry_is_snat(expired[i]))
 				counter_add(&a->counters.snat_lookups_ended, 1);
 			losses_on_forgotten(a, expired[i]);
-			agent_flow_remove(a, expired[i]);
+			agent_flow_end(a, expired[i], FLOW_END_IDLE);
 			n_removed++;
 		}
 	} while (n == EXPIRED_TOGETHER);
@@ -161,7 +163,7 @@ void agent_flows_go_on_ending(struct agent *a, uint32_t budget)
 			continue;
 		if (budget-- == 0)
 			return;
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_VM_GONE);
 	}
 	ending->n = 0;
 }
@@ -198,6 +200,8 @@ void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction 
 {
 	bool was_evictable = flow_entry_is_evictable(e);
 	bool was_over = flow_state_is_over(flow_entry_state(e));
+	if (logging_is_on(a))
+		logging_on_packet(a, e, direction, tcp_flags);
 	agent_flow_uncache(a, e);
 	flow_entry_move(&a->flows, e, direction, tcp_flags);
 	if (flow_entry_has_fastpath(e))
@@ -223,4 +227,11 @@ void agent_flow_change_state(struct agent *a, struct flow_entry *e, enum flow_st
 	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
 	metering_on_state(a, e);
+}
+
+void agent_flow_forbid(struct agent *a, struct flow_entry *e, enum flow_end why)
+{
+	if (logging_is_on(a))
+		logging_on_ended(a, e, why);
+	agent_flow_change_state(a, e, flow_entry_protocol(e) == IP_PROTO_TCP ? FLOW_FORBIDDEN : FLOW_UDP_FORBIDDEN);
 }

@@ -2,6 +2,7 @@
 // Internal to the core.
 #pragma once
 
+#include "hostagent/core/path/conntrack/logging.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/packet/keys.h"
 #include "hostagent/core/snat/snat_state.h"
@@ -57,7 +58,16 @@ static inline void agent_flow_uncache(struct agent *a, const struct flow_entry *
 }
 
 // Removes a flow from the table, and from the flow cache, SNAT, Fastpath, its meter and its DIP's counts.
-void agent_flow_remove(struct agent *a, struct flow_entry *e);
+void agent_flow_end(struct agent *a, struct flow_entry *e, enum flow_end why);
+
+// Removes a flow likewise whose connection goes on, so that the connection log gets no line.
+static inline void agent_flow_remove(struct agent *a, struct flow_entry *e)
+{
+	agent_flow_end(a, e, FLOW_END_NONE);
+}
+
+// Ends a connection, and keeps its flow as a forbidden one.
+void agent_flow_forbid(struct agent *a, struct flow_entry *e, enum flow_end why);
 
 // Advances the flow's state for a packet with this direction and these TCP flags, and updates the counts.
 void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction direction, uint8_t tcp_flags);

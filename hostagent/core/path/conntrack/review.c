@@ -22,9 +22,9 @@ static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct
 		return false;
 	counter_add(&a->counters.flows_forbidden, 1);
 	if (could_reopen(a->config, e, t))
-		agent_flow_change_state(a, e, t->protocol == IP_PROTO_TCP ? FLOW_FORBIDDEN : FLOW_UDP_FORBIDDEN);
+		agent_flow_forbid(a, e, FLOW_END_FORBIDDEN);
 	else
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 	return true;
 }
 
@@ -170,13 +170,15 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
 	if (a->cache != nullptr && tuple.protocol == IP_PROTO_UDP)
 		note_earlier_port(a, &tuple);
+	if (logging_is_on(a))
+		logging_review(a, e);
 	failover_review(a, e);
 	metering_review(a, e);
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
 	const bool has_its_vm = g != nullptr && g->vm_handover <= a->review.done_handover;
 	if (a->config->had_routes && flow_review_note_route(a, e)) {
 		counter_add(&a->counters.flows_forbidden, 1);
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 		return true;
 	}
 	if (has_its_vm && meets_walls(a, e)) {
@@ -185,12 +187,12 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 			return true;
 	}
 	if (has_its_vm && may_outlive_route(a->config, e, &tuple)) {
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 		return true;
 	}
 	if (has_its_vm && crosses_border(a, e, &tuple)) {
 		counter_add(&a->counters.flows_forbidden, 1);
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 		return true;
 	}
 	if (!knows_authorizations || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
@@ -199,8 +201,10 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 		a->review.again = mono_add_us(a->now, (FAILOVER_ROUNDS + 1) * (uint64_t)FAILOVER_ROUND_US);
 		return false;
 	}
+	const struct ground *of_dip = agent_config_authorization_of_dip(a->config, e->dip);
+	const bool has_vm = of_dip != nullptr && of_dip->vm_handover <= a->review.done_handover;
 	counter_add(&a->counters.flows_disowned, 1);
-	agent_flow_remove(a, e);
+	agent_flow_end(a, e, has_vm ? FLOW_END_REMOVED : FLOW_END_VM_GONE);
 	return true;
 }
 
@@ -248,8 +252,8 @@ static void review_portion(struct agent *a, uint32_t least_flows)
 	const bool knows_authorizations = !is_older_than_flows(a);
 	uint64_t budget = least_flows + r->end * mono_elapsed_us(r->last, a->now) / REVIEW_US;
 	r->last = a->now;
-	for (; budget > 0 && r->at < r->end; budget--) {
-		struct flow_entry *e = &a->flows.entries[r->at++];
+	for (; budget > 0 && r->at < r->end; budget--, r->at++) { // the pass is not complete during its last flow
+		struct flow_entry *e = &a->flows.entries[r->at];
 		if (e->state != FLOW_FREE && review(a, e, knows_authorizations))
 			r->ended = a->now;
 	}

@@ -72,7 +72,7 @@ static bool give_way(struct agent *a, uint32_t at, bool takes_idle)
 		counter_add(flow_entry_is_evictable(e) ? &a->counters.flows_gave_way_loose : &a->counters.flows_gave_way_idle,
 		            1);
 		losses_on_forgotten(a, e);
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_EVICTED);
 		return true;
 	}
 	return false;
@@ -111,7 +111,7 @@ static bool datagram_gives_way(struct agent *a, uint32_t at, uint16_t own)
 		return false;
 	room->last_meter = metering_meter_of(a, found);
 	counter_add(&a->counters.flows_gave_way_datagram, 1);
-	agent_flow_remove(a, found);
+	agent_flow_end(a, found, FLOW_END_EVICTED);
 	return true;
 }
 

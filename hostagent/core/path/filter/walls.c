@@ -137,13 +137,34 @@ static bool answers_denied_client(const struct agent *a, const struct plain *x)
 	       walls_evaluate(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
 }
 
+static bool has_no_host(const struct flow_tuple *t)
+{
+	return t->remote6 == nullptr && ip4_is_martian(addr_ref_ip4(t->remote));
+}
+
+// Plans a flow that only the connection log needs, so the packet passes without one, too. Later walls would trust the
+// flow's direction, so only the VM's own packet can give it a flow that the VM seems to have begun.
+COLD_PATH static void plan_logged_flow(const struct agent *a, const struct plain *x, struct decision *d)
+{
+	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? opening_guess_first(&x->tuple) : x->direction;
+	if (d->flow_op != OP_NONE || x->kind == PLAIN_ANSWER || has_no_host(&x->tuple) ||
+	    (first == FLOW_REPLY && x->direction == FLOW_INBOUND))
+		return;
+	d->tuple = x->tuple;
+	if (opening_plan(a, d, CLAIM_UNUSED, first_state(x) | (first == FLOW_REPLY ? FLOW_IS_SNAT : 0), OPENS_LOGGED))
+		d->flow_op = OP_TRY_OPEN;
+}
+
 static enum drop_reason track(const struct agent *a, const struct plain *x, struct decision *d)
 {
 	const struct flow_entry *flow = decision_spares(d, flow_of_tuple(a, &x->tuple, x->direction));
 	if (flow != nullptr && x->kind != PLAIN_OPENING)
 		return follow_flow(a, x, d, flow);
-	if (flow == nullptr && !walls_want_flow(a, &x->tuple))
+	if (flow == nullptr && !walls_want_flow(a, &x->tuple)) {
+		if (logging_wants_flow(a, x->tuple.dip))
+			plan_logged_flow(a, x, d);
 		return DROP_NONE;
+	}
 	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? guess_first(a->config->walls, x) : x->direction;
 	enum drop_reason reason = walls_evaluate(a->config, &x->tuple, x->direction);
 	// A bare RST answers a segment. After a keep-alive it would show the VM to a remote that the walls keep out.
@@ -151,8 +172,7 @@ static enum drop_reason track(const struct agent *a, const struct plain *x, stru
 		x->direction == FLOW_REPLY && x->tuple.protocol == IP_PROTO_TCP && x->ip.tcp_flags == TCP_RST;
 	if (reason == DROP_NONE && (first != x->direction || is_bare_reset))
 		reason = walls_evaluate(a->config, &x->tuple, flow_opposite(x->direction));
-	const bool has_no_host = x->tuple.remote6 == nullptr && ip4_is_martian(addr_ref_ip4(x->tuple.remote));
-	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host || answers_denied_client(a, x))
+	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host(&x->tuple) || answers_denied_client(a, x))
 		return reason;
 	if (flow != nullptr && !flow_state_is_over(flow_entry_state(flow)))
 		return follow_flow(a, x, d, flow);

@@ -161,7 +161,7 @@ bool flow_copy_end_unleased(struct agent *a, const struct store *store, struct l
 		addr_handles_expand(agent_handles(a), e->vip, vip.bytes);
 		if (store_lookup_vip(store, &vip) == nullptr) // an outside address has no leases
 			continue;
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_REMOVED);
 		c->n_ended++;
 	}
 	return c->at >= a->flows.high_water;
@@ -185,7 +185,7 @@ static bool make_way(struct agent *a, const struct flow_tuple *tuple, bool repla
 			continue;
 		if (addr_ref_equal(old->dip, tuple->dip) ? !replaces : !flow_entry_is_evictable(old))
 			return false;
-		agent_flow_remove(a, old);
+		agent_flow_end(a, old, addr_ref_equal(old->dip, tuple->dip) ? FLOW_END_NONE : FLOW_END_REPLACED);
 	}
 	return true;
 }

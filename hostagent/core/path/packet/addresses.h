@@ -365,6 +365,18 @@ static inline bool walls_want_flow(const struct agent *a, const struct flow_tupl
 	return walls_find_dip(c->walls, t->dip)->has_vm_lists && agent_is_inside(a, agent_peer_of(a, t), t->remote6);
 }
 
+// Returns true if the connection log needs flows for the untranslated connections of this DIP. It has walls then.
+static inline bool logging_wants_flow(const struct agent *a, struct addr_ref dip)
+{
+	return __builtin_expect(a->log != nullptr, 0) && walls_find_dip(a->config->walls, dip)->is_logged;
+}
+
+// Returns true if the walls or the connection log need a flow for this untranslated connection.
+static inline bool agent_wants_flow(const struct agent *a, const struct flow_tuple *t)
+{
+	return walls_want_flow(a, t) || logging_wants_flow(a, t->dip);
+}
+
 // Returns true if the flow's remote is behind a route of the DIP's network. The clients of a public VIP never are.
 static inline bool tuple_is_routed(const struct agent_config *c, const struct flow_tuple *t)
 {

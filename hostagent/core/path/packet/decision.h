@@ -99,6 +99,7 @@ enum opening : uint8_t {
 	OPENS_BY_SERVICE,
 	OPENS_SNAT,
 	OPENS_TRACKED,
+	OPENS_LOGGED, // only the connection log needs the flow
 	OPENS_SELF_CALL,
 	OPENS_OTHER_PORT,
 };

@@ -2,6 +2,7 @@
 
 #include "hostagent/core/path/commit/commit.h"
 #include "hostagent/core/path/commit/direct.h"
+#include "hostagent/core/path/conntrack/logging.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/filter/filter.h"
 #include "hostagent/core/path/ingress/classify.h"
@@ -31,6 +32,8 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 		}
 		commit(a, io, &d);
 		direct_commit(a, p, &d);
+		if (logging_is_on(a))
+			logging_on_dropped(a, p, &d);
 		if (datagram.entry != nullptr)
 			datagram_keep(a, p, &d, &datagram);
 		if (datagram.entry != nullptr && d.flow != nullptr)

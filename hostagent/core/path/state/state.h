@@ -100,6 +100,7 @@ struct agent {
 	struct token_bucket vrrp_limit[AGENT_PORTS_MAX];
 	struct duplicates duplicates;
 	struct refusal_log *refusals; // borrowed, one for each VM port; NULL: refusals are counted by reason only
+	struct worker_log *log; // borrowed; NULL: the host has no subjects to log (conntrack/logging.h)
 	struct flow_review review;
 	struct flow_room room;
 	struct pinning pinning;

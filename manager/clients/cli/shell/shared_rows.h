@@ -96,6 +96,8 @@
 	OPTION("--after-drain", "keep|close", VALUE_TEXT, \
 	       "close: reset the connections that a backend still has when its drain time ends (default: keep)", \
 	       .presence = (presence_)), \
+	OPTION("--connection-log", "none|all", VALUE_TEXT, \
+	       "all: agents log each connection that begins, ends or is refused (default: none)", .presence = (presence_)), \
 	OPTION("--affinity", "none|client", VALUE_TEXT, \
 	       "client: all connections from one address reach one backend (default: none)", .presence = (presence_)), \
 	OPTION("--affinity-timeout", "SECONDS", VALUE_NUMBER, \

@@ -85,6 +85,8 @@ static void print_servers(const json_t *status)
 		puts("failback manual: the priority that serves goes on serving when a better one returns");
 	if (is_word(document, "after_drain", "close"))
 		puts("drain    connections that outlast the drain time are closed");
+	if (is_word(document, "connection_log", "all"))
+		puts("log      agents log its connections");
 	if (is_word(document, "self_source", "vip"))
 		puts("self     a server that calls itself sees the VIP as the client");
 	if (is_word(document, "assign_address", "active"))

@@ -410,6 +410,34 @@ START_TEST(a_question_that_is_unread_when_its_port_changes_gets_an_entry)
 	end();
 }
 
+START_TEST(logged_connections_stay_in_the_kernel)
+{
+	begin_with_questions();
+	struct vip_config *vip = fixture_service(addr(VIP), backend());
+	vip->logs_connections = true;
+	fixture_start_log(&cached);
+	fixture_change(&cached, test_put_vip(vip));
+	const uint32_t n_left = totals.n_left;
+	struct talk question = { 3, 1, IP_PROTO_UDP, .script = "DdDd" };
+	struct talk lasting = { 3, 1, IP_PROTO_TCP, .script = "SsADdFfA" };
+	ck_assert(step(&question) && step(&question));
+	record_sync_catch_up(&cached.agent);
+	ck_assert_str_eq(fixture_take_events(&cached), "begin new, end answered");
+	run_whole((struct talk){ 3, 2, IP_PROTO_TCP, .script = "SsADdR" });
+	record_sync_catch_up(&cached.agent);
+	ck_assert_str_eq(fixture_take_events(&cached), "begin new, end reset_by_remote");
+	ck_assert(step(&lasting) && step(&lasting) && step(&lasting));
+	record_sync_catch_up(&cached.agent);
+	run_whole(lasting);
+	record_sync_catch_up(&cached.agent);
+	run_whole(question);
+	record_sync_catch_up(&cached.agent);
+	ck_assert_str_eq(fixture_take_events(&cached), "begin new, end closed, begin midstream");
+	ck_assert_uint_eq(totals.n_left, n_left);
+	end();
+}
+END_TEST
+
 START_TEST(a_deny_ends_single_questions)
 {
 	begin_with_questions();
@@ -724,6 +752,7 @@ int main(void)
 		a_single_question_keeps_its_backend_after_that_is_removed,
 		a_single_question_keeps_its_port_after_the_endpoint_gets_another,
 		a_question_that_is_unread_when_its_port_changes_gets_an_entry,
+		logged_connections_stay_in_the_kernel,
 		a_deny_ends_single_questions,
 		a_single_question_does_not_tie_its_client_to_a_service_that_has_failed,
 		a_stopping_agent_puts_recent_questions_and_unread_flows_into_its_flow_table,

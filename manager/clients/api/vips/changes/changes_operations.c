@@ -23,7 +23,8 @@
 #define ARGS_SESSIONS                                                                                               \
 	ARG("affinity", ARG_WORD, IN_BODY, "As in an endpoint's document.", .shape = "'none'|'client'"),                \
 		ARG("affinity_timeout_s", ARG_NUMBER, IN_BODY, "As in an endpoint's document.", .least = 1, .most = 86400), \
-		ARG("after_drain", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'keep'|'close'")
+		ARG("after_drain", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'keep'|'close'"),              \
+		ARG("connection_log", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'none'|'all'")
 
 #define ARGS_FAILOVER                                                                                            \
 	ARG("prefer", ARG_MUX_NAME, IN_BODY, "The server that holds the address whenever it can serve, or `none`."), \

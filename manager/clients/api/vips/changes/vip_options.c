@@ -25,6 +25,7 @@ static const struct vip_option {
 	{ .name = "on_failover" },
 	{ .name = "failback" },
 	{ .name = "after_drain" },
+	{ .name = "connection_log" },
 	{ .name = "affinity", .is_of_endpoint = true },
 	{ .name = "affinity_timeout_s", .is_of_endpoint = true },
 	{ .name = "self_source" },

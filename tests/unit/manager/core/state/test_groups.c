@@ -262,7 +262,32 @@ START_TEST(a_host_that_translates_knows_the_address_of_every_dip_outside_snat_ne
 }
 END_TEST
 
-SUITE_MAIN("groups", the_id_of_a_group_never_changes, no_dip_has_more_rules_and_no_tenant_more_groups_than_the_limits,
+START_TEST(a_host_hears_when_a_tenant_turns_its_connection_log_on_and_off)
+{
+	struct host h;
+	struct vip_config *vip = test_vip("203.0.113.1", "shop", (const char *[]){ "10.1.1.11", nullptr });
+	text_copy(vip->name, sizeof vip->name, "web");
+	begin();
+	store_init(&h.store);
+	subscribe(&h);
+	ck_assert_int_eq(apply(test_put_dip("10.1.1.11", "host1", "a")), 0);
+	ck_assert_int_eq(apply(test_put_policy("10.1.1.11", "shop", "")), 0);
+	(void)dips_after(&h, test_put_valid_vip(vip));
+	for (int is_on = 1; is_on >= 0; is_on--) {
+		const struct quota quota = { .tenant = "shop", .logs_connections = true };
+		(void)dips_after(
+			&h, (struct change){ .key = object_key_of(OBJECT_QUOTA, &quota), .is_delete = !is_on, .quota = quota });
+		const struct dip_policy *policy = store_at(&h.store.policies, 0);
+		ck_assert(policy->logs_connections == is_on && store_vip(&h.store, 0)->logs_connections == is_on);
+		ck_assert_str_eq(store_vip(&h.store, 0)->name, is_on ? "web" : "");
+	}
+	store_fini(&h.store);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("groups", a_host_hears_when_a_tenant_turns_its_connection_log_on_and_off, the_id_of_a_group_never_changes,
+           no_dip_has_more_rules_and_no_tenant_more_groups_than_the_limits,
            groups_their_versions_and_members_are_in_a_snapshot,
            a_member_that_joins_a_large_group_costs_a_host_a_few_bytes,
            whatever_happens_a_host_holds_what_its_tenants_have_and_no_more,

@@ -255,6 +255,33 @@ START_TEST(flows_are_copied_ahead_and_the_last_ones_with_the_claim)
 }
 END_TEST
 
+START_TEST(only_the_host_that_runs_the_vm_logs_its_connections)
+{
+	set_up(false);
+	for (struct side *s = sides; s < sides + 2; s++) {
+		struct change policy = test_put_policy(DIP, "shop", "");
+		policy.policy->logs_connections = true;
+		fixture_start_log(&s->f);
+		fixture_change(&s->f, policy);
+	}
+	open_inbound(10000, 2);
+	prepare(PREPARED);
+	struct test_frame reset = from_mux(10000, TCP_RST);
+	ck_assert_int_eq(fixture_inbound(&source->f, &reset).verdict, AGENT_TO_VM);
+	first_frame(target);
+	ck_assert_int_eq(by_source(from_mux(10001, TCP_RST), 0).verdict, AGENT_TO_VM);
+	fixture_pass(&source->f, 1);
+	struct dip_info dip = info_at(source);
+	dip.move = (struct dip_move){ .number = dip.move.number, .first_host = "host1" };
+	update(source, dip);
+	fixture_pass(&target->f, 60);
+	ck_assert_uint_eq(source->f.agent.flows.n_flows + target->f.agent.flows.n_flows, 0);
+	ck_assert_str_eq(fixture_take_events(&source->f), "begin new, begin new, end reset_by_remote");
+	ck_assert_str_eq(fixture_take_events(&target->f), "end reset_by_remote");
+	tear_down();
+}
+END_TEST
+
 START_TEST(a_call_of_the_vm_to_itself_moves_with_its_other_flows)
 {
 	for (int family = 0; family < 2; family++) {
@@ -963,7 +990,7 @@ SUITE_MAIN("agent moves", a_copy_ends_unless_it_is_in_the_leases_that_follow_the
            the_first_host_forwards_for_a_vm_that_has_started_elsewhere,
            probes_of_a_forwarded_dip_do_not_count_against_its_host_and_find_a_changed_route,
            a_revoked_host_gets_neither_flows_nor_the_dip, no_tunnel_leads_from_or_to_a_revoked_node,
-           flows_are_copied_ahead_and_the_last_ones_with_the_claim,
+           flows_are_copied_ahead_and_the_last_ones_with_the_claim, only_the_host_that_runs_the_vm_logs_its_connections,
            a_call_of_the_vm_to_itself_moves_with_its_other_flows,
            a_direct_connection_of_a_neighbor_is_not_taken_for_one_of_the_vip_after_a_move,
            a_direct_connection_from_the_outside_keeps_the_dip_after_a_move,
