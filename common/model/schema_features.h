@@ -30,6 +30,8 @@ enum feature_gate {
 	X(CONNECTION_RULES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
 	  "`affinity_timeout_s`, `max_connections`, `max_client_connections` and `after_drain`", \
 	  "endpoints: all programs must support affinity timeouts, connection limits and `after_drain`") \
+	X(CONNECTION_LOG, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, "`connection_log`", \
+	  "connection_log: all programs must support it") \
 	X(PRIORITIES, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, \
 	  "a third `priority`, `failback`, a backend's own `probe`, and an address at several ports", \
 	  "endpoints: all programs must support priorities, the probes of single backends, and an address at several ports")

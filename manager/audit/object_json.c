@@ -57,6 +57,8 @@ json_t *object_json_of_quota(const struct quota *q)
 		json_array_append_new(exempt, make_ports(&q->exempt[i].traffic));
 	if (q->n_exempt > 0)
 		json_object_set(document, "exempt", exempt);
+	if (q->logs_connections)
+		json_object_set_new(document, "connection_log", json_string("all"));
 	return document;
 }
 

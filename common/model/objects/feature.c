@@ -41,6 +41,10 @@ bool feature_is_used(enum feature f, const struct change *c)
 		return c->key.kind == OBJECT_VIP && has_connection_rules(c->vip);
 	if (f == FEATURE_PRIORITIES)
 		return c->key.kind == OBJECT_VIP && uses_priorities(c->vip);
+	if (f == FEATURE_CONNECTION_LOG && c->key.kind == OBJECT_QUOTA)
+		return c->quota.logs_connections;
+	if (f == FEATURE_CONNECTION_LOG)
+		return c->key.kind == OBJECT_VIP && c->vip->logs_connections;
 	if (c->key.kind == OBJECT_QUOTA)
 		return f == FEATURE_OPERATOR_RULES && c->quota.n_exempt > 0;
 	if (c->key.kind != OBJECT_SETTINGS)

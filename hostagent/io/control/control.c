@@ -133,6 +133,8 @@ static int use_store(struct control *c, const struct config_change *change)
 		code = snat_control_on_vms(&c->snat, data_plane_get_config(c->dp), config);
 	if (code == 0)
 		code = snat_control_on_blocks(&c->snat, data_plane_get_config(c->dp), config);
+	if (code == 0)
+		code = connection_log_prepare(c->config->connection_log, &c->store, config);
 	if (code != 0) {
 		agent_config_destroy(config);
 		return code;
@@ -140,6 +142,7 @@ static int use_store(struct control *c, const struct config_change *change)
 	struct agent_config *before = data_plane_get_config(c->dp) == NULL && c->shared != NULL
 	                                  ? begin_sharing(c, config)
 	                                  : data_plane_set_config(c->dp, config);
+	connection_log_commit(c->config->connection_log);
 	claim_control_on_config(&c->claims, before);
 	if (before != NULL && has_vms)
 		flow_transfer_follow(c->dp, before, c->handles);

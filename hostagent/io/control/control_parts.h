@@ -21,6 +21,7 @@
 #include "hostagent/io/claim_control.h"
 #include "hostagent/io/config.h"
 #include "hostagent/io/connection_lister.h"
+#include "hostagent/io/connection_log/connection_log.h"
 #include "hostagent/io/flows/flow_files.h"
 #include "hostagent/io/direct_control.h"
 #include "hostagent/io/link_watch.h"

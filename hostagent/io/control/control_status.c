@@ -101,6 +101,7 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	n += MOVE_N_COUNTERS;
 	prober_read_counters(c->prober, status->counters + n);
 	n += PROBER_N_COUNTERS;
+	n += connection_log_read_counters(c->config->connection_log, status->counters + n);
 	status->counters[n++] = counter_of_agent(AGENT_changes_deferred, "", c->runs.deferred.n);
 	status->counters[n++] = counter_of_agent(AGENT_hosts_known, "", c->store.hosts.n);
 	status->counters[n++] = counter_of_agent(AGENT_state_unsaved, "", state_saver_is_behind(c->for_restart.saver));

@@ -173,7 +173,9 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 	if (json_object_get(args, "exempt") != nullptr &&
 	    edit_read_ports(args, "exempt", LIMIT_EXEMPTIONS, change.quota.exempt, &change.quota.n_exempt, &call->err) != 0)
 		return api_bad_request(call);
-	change.is_delete &= change.quota.n_exempt == 0;
+	if (json_object_get(args, "connection_log") != nullptr)
+		change.quota.logs_connections = strcmp(json_get_text(args, "connection_log"), "all") == 0;
+	change.is_delete &= change.quota.n_exempt == 0 && !change.quota.logs_connections;
 	struct submission s = { .changes = { 1, 1, &change } };
 	TRY(schema_step_from(call->state.schema, call->managers, &s.changes, &s.schema, &call->err));
 	TRY(edit_submit(call, args, change.key, &s));

@@ -36,6 +36,8 @@ static const struct operation operations[] = {
 		  ARG("exempt", ARG_JSON, IN_BODY,
 	          "The ports and protocols that its VMs may connect to in spite of `walls.blocked`, like `25` or `all`.",
 	          .shape = "[string]|null"),
+		  ARG("connection_log", ARG_WORD, IN_BODY, "`all` logs the connections of its VMs and VIPs.",
+	          .shape = "'none'|'all'"),
 		  ARG_IF_VERSION, ARG_DRY_RUN, ARG_WAIT),
 	  .result = "{tenant: string, ...Change}",
 	  .run = tenants_set },
@@ -64,7 +66,7 @@ static const struct shape shapes[] = {
 	{ "Tenant",
 	  "{tenant: string, max_vips: integer|null, max_endpoints: integer|null, max_ports: integer|null, max_groups: "
 	  "integer|null, max_mb: integer|null, max_networks?: integer|null, max_addresses?: integer|null, "
-	  "exempt?: [string] (From `walls.blocked`), "
+	  "exempt?: [string] (From `walls.blocked`), connection_log?: 'all', "
 	  "vips: integer, endpoints: integer, ports: integer, groups: integer, bytes: integer, history_bytes: "
 	  "integer|null, events: integer|null, connections: integer|null, requests: integer|null, delayed: integer|null}",
 	  "A tenant's quotas, and what it uses of the site and of the leader." },

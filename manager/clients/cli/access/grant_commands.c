@@ -52,7 +52,7 @@ const struct command grant_commands[] = {
 	{ "tenant", "list", READS, TOPIC_ACCESS, "list the tenants with their usage and quotas", "tenant list",
 	  .operation = "tenant.list",
 	  .columns = "TENANT <VIPS <MAX-VIPS <ENDPOINTS <MAX-ENDPOINTS <PORTS <MAX-PORTS <GROUPS <MAX-GROUPS <BYTES "
-	             "<MAX-MB ?<MAX-NETWORKS ?<MAX-ADDRESSES ?EXEMPT <HISTORY-BYTES <EVENTS <REQUESTS <DELAYED" },
+	             "<MAX-MB ?<MAX-NETWORKS ?<MAX-ADDRESSES ?EXEMPT ?CONNECTION-LOG <HISTORY-BYTES <EVENTS <REQUESTS <DELAYED" },
 	{ "tenant", "traffic", READS, TOPIC_ACCESS, "show the connections, packets and bytes of each tenant's VIPs",
 	  "tenant traffic shop", .operation = "tenant.traffic",
 	  .columns = "TENANT <CONNECTIONS=begun <FAILED <OPEN <PACKETS-IN <PACKETS-OUT <BYTES-IN <BYTES-OUT",
@@ -61,7 +61,7 @@ const struct command grant_commands[] = {
 	  "close a tenant's open VMs, so that they admit only that tenant and the ports that their VIPs publish",
 	  "tenant close shop", .operation = "tenant.close", OPERANDS(OPERAND("NAME", VALUE_NAME, .argument = "tenant")),
 	  OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
-	{ "tenant", "set", CHANGES, TOPIC_ACCESS, "set a tenant's quotas and exemptions. \"none\" removes a quota",
+	{ "tenant", "set", CHANGES, TOPIC_ACCESS, "set a tenant's quotas, exemptions and log. \"none\" removes a quota",
 	  "tenant set shop --max-vips 10 --max-ports 200000", .operation = "tenant.set",
 	  OPERANDS(OPERAND("NAME", VALUE_NAME, .argument = "tenant")),
 	  OPTIONS(OPTION("--max-vips", "N", VALUE_LIMIT, "the maximum number of VIPs", .presence = ONE_OF),
@@ -79,6 +79,8 @@ const struct command grant_commands[] = {
 	          OPTION("--exempt", "PORT,...", VALUE_TEXT,
 	                 "the ports that its VMs may connect to in spite of walls.blocked, like 25,19/udp or all",
 	                 .is_list = true, .on_empty = EMPTY_CLEARS, .presence = ONE_OF),
+	          OPTION("--connection-log", "none|all", VALUE_TEXT,
+	                 "all: agents log the connections of all its VMs and VIPs", .presence = ONE_OF),
 	          OPTION_WAIT, OPTION_DRY_RUN) },
 	{ 0 },
 };

@@ -37,6 +37,7 @@ const quotas = (tenant) =>
     quota("Security groups", tenant.groups, tenant.max_groups),
     quota("Configuration", tenant.bytes, tenant.max_mb && tenant.max_mb * 2 ** 20, (bytes) => scaled(bytes, "B")),
     ...(tenant.exempt ? [/** @type {ReturnType<typeof quota>} */ (["Exempt ports", tenant.exempt.join(", "), "in spite of the site's rules"])] : []),
+    ...(tenant.connection_log ? [/** @type {ReturnType<typeof quota>} */ (["Connection log", "On", "for all its VMs and VIPs"])] : []),
   ]);
 
 /** @param {Shapes["Pool"][]} pools @param {string} tenant */
