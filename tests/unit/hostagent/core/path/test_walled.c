@@ -56,13 +56,35 @@ START_TEST(refusals_count_for_each_group_and_outlast_changes)
 	ck_assert(last[1].port == 123 && last[1].age_ms == 2000 && strcmp(last[1].reason, "group_out") == 0);
 	for (uint16_t port = 1001; port <= 1100; port++)
 		(void)comes(1, port);
-	ck_assert_uint_eq(refusal_log_read(&refusals[0], f.agent.now, last), REFUSALS_KEPT);
-	ck_assert(last[0].port == 1100 && last[REFUSALS_KEPT - 1].port == 1101 - REFUSALS_KEPT);
+	ck_assert_uint_eq(refusal_log_read(&refusals[0], f.agent.now, last), REFUSALS_KEPT / 2 + 1);
+	ck_assert(last[0].port == 1100 && last[REFUSALS_KEPT / 2].port == 123);
 	fixture_fini(&f);
 }
 END_TEST
 
 // Each tenant's groups are numbered from 0.
+START_TEST(connections_that_a_rule_has_cut_off_do_not_hide_other_refusals)
+{
+	struct refusal last[REFUSALS_KEPT];
+	begin("");
+	ck_assert_int_eq(leaves(0, 1, 123), DROP_GROUP_OUT);
+	for (uint16_t i = 1; i <= 100; i++) {
+		char client[IP_ADDR_TEXT_BYTES];
+		text_format(client, sizeof client, "198.51.100.%u", i);
+		const struct test_tuple t = vm_tuple(VM, 9000, client, 35000 + i);
+		struct test_frame frame = test_tcp(&t, TCP_FIN | TCP_ACK, nullptr, 0);
+		ck_assert_int_eq(fixture_outbound(&f, 0, &frame).reason, DROP_GROUP_OUT);
+	}
+	ck_assert_uint_eq(refusal_log_read(&refusals[0], f.agent.now, last), REFUSALS_KEPT / 2 + 1);
+	ck_assert_uint_eq(last[REFUSALS_KEPT / 2].port, 123);
+	for (uint16_t port = 1; port <= 8; port++)
+		ck_assert_int_eq(comes(1, port), DROP_GROUP_IN);
+	ck_assert_uint_eq(refusal_log_read(&refusals[0], f.agent.now, last), REFUSALS_KEPT);
+	ck_assert_uint_eq(last[REFUSALS_KEPT - 1].port, 35093);
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_group_of_another_tenant_is_none_of_ones_own)
 {
 	begin("in udp 53 from group a");
@@ -262,7 +284,9 @@ END_TEST
 
 SUITE_MAIN("walled", a_closed_vm_admits_its_tenant_its_endpoints_and_replies,
            a_floating_ip_opens_only_the_ports_that_it_names, closing_a_vm_ends_only_the_connections_of_strangers,
-           refusals_count_for_each_group_and_outlast_changes, a_group_of_another_tenant_is_none_of_ones_own,
+           refusals_count_for_each_group_and_outlast_changes,
+           connections_that_a_rule_has_cut_off_do_not_hide_other_refusals,
+           a_group_of_another_tenant_is_none_of_ones_own,
            forbidden_flows_end_in_half_a_second_however_often_the_walls_change,
            the_next_process_knows_who_began_a_connection, a_large_frame_passes_whole_or_is_refused_as_its_packets,
            a_dip_sends_as_much_as_its_own_limit_or_the_clusters_allows, probes_pass_groups_and_limits)
