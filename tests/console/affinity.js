@@ -30,6 +30,8 @@ await visit("operator", async (page) => {
 
   await go(page, "vips/wiki/edit");
   await input(page, "Affinity").selectOption("none");
+  await input(page, "Connection log").selectOption("all");
   assert.deepEqual(await save(page), [undefined, undefined]);
+  assert.equal((await api("GET", "/v1/vips/wiki")).connection_log, "all");
 });
 await browser.close();

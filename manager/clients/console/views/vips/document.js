@@ -24,7 +24,8 @@ import { unusedName } from "../../base/format.js";
  */
 /**
  * @typedef {{vip?: string, name?: string, pool?: string, tenant?: string, owner?: string, in?: string, private?: string,
- *   endpoints?: Endpoint[], vm?: {dip: string, open?: object[]}, reserved?: boolean, family?: string, snat?: object}} Vip
+ *   endpoints?: Endpoint[], vm?: {dip: string, open?: object[]}, reserved?: boolean, family?: string, snat?: object,
+ *   connection_log?: string}} Vip
  */
 
 /** The types of probes, each with the fields that not all types accept. @type {Record<string, string[] | undefined>} */

@@ -31,6 +31,7 @@ const LOOKS = {
   "vm.open.ports": { placeholder: "All" },
   "vm.open.prefix": { title: "Clients' prefix", placeholder: "Anybody" },
 };
+const LOGS = { "": "Off", all: "All connections" };
 const AFFINITIES = { none: "None", client: "By client" };
 const BALANCES = { hash: "By hash", load: "By load" };
 const PROBES = {
@@ -127,7 +128,7 @@ export class Form extends SchemaForm {
   #identity(subject) {
     const { vip, stored } = subject;
     const tenants = Object.fromEntries((session.caller?.tenants ?? []).map((name) => [name, name]));
-    /** @param {"name" | "tenant"} name @returns {Change} */
+    /** @param {"name" | "tenant" | "connection_log"} name @returns {Change} */
     const set = (name) => (text) => this.change(withFields(vip, { [name]: text }));
     return h("div.inputs.roomy", {},
       this.input("Name", "name", vip.name, set("name")),
@@ -137,7 +138,8 @@ export class Form extends SchemaForm {
           : this.input("Tenant", "tenant", vip.tenant, set("tenant")),
         !isFloating(vip) && this.#network(subject),
         this.#address(subject),
-      ]);
+      ],
+      stored && this.select("Connection log", "connection_log", vip.connection_log ?? "", LOGS, set("connection_log")));
   }
 
   /** @param {number} index @param {string} focused the ID that gets the focus */

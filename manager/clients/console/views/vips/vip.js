@@ -73,7 +73,6 @@ const vipHeading = (status) =>
       status.network && ["· Network", link("network", `${status.tenant}/${status.network}`, status.network)],
       status.pool && ["· Pool", link("pool", status.pool)],
       status.owner && h("span", {}, `· Managed by ${status.owner}`),
-      status.document.connection_log === "all" && h("span", {}, "· Connections are logged"),
       Object.entries(status.labels).map((pair) => h("a.chip", { href: href(["vips"], { selector: pair.join("=") }) }, pair.join("="))),
     ],
     actions: [
