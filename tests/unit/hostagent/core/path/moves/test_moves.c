@@ -270,7 +270,6 @@ START_TEST(only_the_host_that_runs_the_vm_logs_its_connections)
 	ck_assert_int_eq(fixture_inbound(&source->f, &reset).verdict, AGENT_TO_VM);
 	first_frame(target);
 	ck_assert_int_eq(by_source(from_mux(10001, TCP_RST), 0).verdict, AGENT_TO_VM);
-	fixture_pass(&source->f, 1);
 	struct dip_info dip = info_at(source);
 	dip.move = (struct dip_move){ .number = dip.move.number, .first_host = "host1" };
 	update(source, dip);
