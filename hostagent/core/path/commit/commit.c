@@ -19,7 +19,9 @@ COLD_PATH static void log_refusal(struct agent *a, const struct packet *p, const
 	const struct flow_tuple *t = &d->tuple;
 	const enum drop_reason reason = d->reason;
 	const bool is_in = reason == DROP_GROUP_IN || reason == DROP_VM_CLOSED || reason == DROP_ACCESS_DENIED;
-	struct refusal_kind kind = { .protocol = t->protocol, .direction = is_in ? RULE_IN : RULE_OUT, .reason = d->reason };
+	struct refusal_kind kind = { .protocol = t->protocol,
+		                         .direction = is_in ? RULE_IN : RULE_OUT,
+		                         .reason = d->reason };
 	kind.is_midstream = t->protocol == IP_PROTO_TCP && !tcp_is_syn(p->ip.tcp_flags);
 	addr_handles_expand(agent_handles(a), t->dip, kind.dip.bytes);
 	if (t->remote6 != nullptr)

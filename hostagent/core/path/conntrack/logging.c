@@ -3,7 +3,7 @@
 #include "common/base/memory.h"
 #include "common/bpf/cache/record_table.h"
 #include "hostagent/core/flows/delivered.h"
-#include "hostagent/core/path/conntrack/review.h"
+#include "hostagent/core/path/conntrack/review_progress.h"
 
 constexpr uint32_t REFUSED_DATAGRAMS_S = 60; // the refused datagrams of one tuple get a line in each such period
 

@@ -28,28 +28,6 @@ static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct
 	return true;
 }
 
-static bool holds(const struct agent *a, const struct ground *g, uint32_t done)
-{
-	return g != nullptr &&
-	       (a->config->grounds.last_handover == done ||
-	        (g->handover <= done && agent_config_authorization_of_dip(a->config, g->dip)->handover <= done));
-}
-
-// The last handover whose pass has ended.
-static uint32_t completed_handover(const struct flow_review *r)
-{
-	return r->at == r->end ? r->handover : r->done_handover;
-}
-
-bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry *e)
-{
-	const uint32_t done = completed_handover(&a->review);
-	if (a->config->grounds.last_handover == done)
-		return false;
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	return !holds(a, agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e)), done);
-}
-
 // The flow as the walls saw it when it began: at the port that the client asked, a whole VIP's at the DIP, and a
 // call of the VM to itself from its DIP.
 static struct flow_tuple as_admitted(const struct agent *a, const struct flow_entry *e, struct flow_tuple t,
@@ -117,7 +95,7 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
-	if (!holds(a, g, completed_handover(&a->review)) || crosses_border(a, e, &tuple))
+	if (!flow_review_holds(a, g, flow_review_completed_handover(&a->review)) || crosses_border(a, e, &tuple))
 		return true;
 	if (flow_entry_is_balanced(e) && failover_stops(a, &tuple))
 		return true;
@@ -127,7 +105,8 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 
 bool flow_review_allows(const struct agent *a, const struct flow_tuple *t)
 {
-	if (!holds(a, agent_config_authorization_of_flow(a->config, t, false), completed_handover(&a->review)))
+	if (!flow_review_holds(a, agent_config_authorization_of_flow(a->config, t, false),
+	                       flow_review_completed_handover(&a->review)))
 		return false;
 	if (failover_stops(a, t))
 		return false;
@@ -160,7 +139,7 @@ void flow_review_on_other_port(struct agent *a, const struct flow_entry *e)
 static bool awaits_resets(const struct agent *a, const struct flow_entry *e)
 {
 	return flow_entry_is_aborted(e) && flow_entry_idle_s(&a->flows, e) <= FAILOVER_ROUNDS &&
-	       holds(a, agent_config_authorization_of_dip(a->config, e->dip), a->review.done_handover);
+	       flow_review_holds(a, agent_config_authorization_of_dip(a->config, e->dip), a->review.done_handover);
 }
 
 // True: it has ended.
@@ -195,7 +174,8 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 		return true;
 	}
-	if (!knows_authorizations || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
+	if (!knows_authorizations || flow_review_holds(a, g, a->review.done_handover) ||
+	    (has_its_vm && flow_entry_is_forbidden(e)))
 		return false;
 	if (g == nullptr && awaits_resets(a, e)) {
 		a->review.again = mono_add_us(a->now, (FAILOVER_ROUNDS + 1) * (uint64_t)FAILOVER_ROUND_US);
@@ -269,7 +249,7 @@ bool agent_review_flows(struct agent *a)
 
 bool flow_review_finish_handovers(struct agent *a, uint32_t budget)
 {
-	if (!is_due(a) || a->config->grounds.last_handover == completed_handover(&a->review))
+	if (!is_due(a) || a->config->grounds.last_handover == flow_review_completed_handover(&a->review))
 		return true;
 	review_portion(a, budget);
 	return false;

@@ -10,6 +10,7 @@
 // Threads: the worker's.
 #pragma once
 
+#include "hostagent/core/path/conntrack/review_progress.h"
 #include "hostagent/core/path/state/state.h"
 
 #define REVIEW_US 500000u
@@ -17,10 +18,6 @@
 // Ends the flows that the present configuration forbids, a part of the table at a time and all within REVIEW_US. Call
 // it in each loop iteration, and do not sleep while it returns true.
 bool agent_review_flows(struct agent *a);
-
-// Returns true if the flow may be an earlier owner's that no pass has ended yet. Another host could not tell, so a move
-// must not copy it.
-bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry *e);
 
 // Returns true if the review will end this flow when its pass gets there.
 bool flow_review_would_end(const struct agent *a, const struct flow_entry *e);
