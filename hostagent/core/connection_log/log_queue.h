@@ -7,8 +7,7 @@
 
 #include "hostagent/core/connection_log/subjects.h"
 
-constexpr uint32_t LOG_QUEUE_LINES = 8192;
-constexpr uint32_t LOG_QUEUE_RESERVE = LOG_QUEUE_LINES / 2;
+constexpr uint32_t LOG_QUEUE_LINES = 2 * LOG_QUEUE_RESERVE;
 
 enum log_event : uint8_t { LOG_BEGIN, LOG_END, LOG_REFUSED };
 

@@ -5,7 +5,6 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
-#include "hostagent/core/connection_log/log_queue.h"
 
 static uint64_t key_of(struct addr_ref vip, struct addr_ref dip)
 {

@@ -10,6 +10,8 @@
 
 #include "hostagent/core/config/config.h"
 
+constexpr uint32_t LOG_QUEUE_RESERVE = 4096; // lines of each queue that are divided among the tenants
+
 struct log_tenant {
 	char name[NAME_BYTES];
 	struct log_tenant *next;
