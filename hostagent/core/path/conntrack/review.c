@@ -22,32 +22,10 @@ static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct
 		return false;
 	counter_add(&a->counters.flows_forbidden, 1);
 	if (could_reopen(a->config, e, t))
-		agent_flow_change_state(a, e, t->protocol == IP_PROTO_TCP ? FLOW_FORBIDDEN : FLOW_UDP_FORBIDDEN);
+		agent_flow_forbid(a, e, FLOW_END_FORBIDDEN);
 	else
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 	return true;
-}
-
-static bool holds(const struct agent *a, const struct ground *g, uint32_t done)
-{
-	return g != nullptr &&
-	       (a->config->grounds.last_handover == done ||
-	        (g->handover <= done && agent_config_authorization_of_dip(a->config, g->dip)->handover <= done));
-}
-
-// The last handover whose pass has ended.
-static uint32_t completed_handover(const struct flow_review *r)
-{
-	return r->at == r->end ? r->handover : r->done_handover;
-}
-
-bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry *e)
-{
-	const uint32_t done = completed_handover(&a->review);
-	if (a->config->grounds.last_handover == done)
-		return false;
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	return !holds(a, agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e)), done);
 }
 
 // The flow as the walls saw it when it began: at the port that the client asked, a whole VIP's at the DIP, and a
@@ -117,7 +95,7 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
-	if (!holds(a, g, completed_handover(&a->review)) || crosses_border(a, e, &tuple))
+	if (!flow_review_holds(a, g, flow_review_completed_handover(&a->review)) || crosses_border(a, e, &tuple))
 		return true;
 	if (flow_entry_is_balanced(e) && failover_stops(a, &tuple))
 		return true;
@@ -127,7 +105,8 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 
 bool flow_review_allows(const struct agent *a, const struct flow_tuple *t)
 {
-	if (!holds(a, agent_config_authorization_of_flow(a->config, t, false), completed_handover(&a->review)))
+	if (!flow_review_holds(a, agent_config_authorization_of_flow(a->config, t, false),
+	                       flow_review_completed_handover(&a->review)))
 		return false;
 	if (failover_stops(a, t))
 		return false;
@@ -160,7 +139,7 @@ void flow_review_on_other_port(struct agent *a, const struct flow_entry *e)
 static bool awaits_resets(const struct agent *a, const struct flow_entry *e)
 {
 	return flow_entry_is_aborted(e) && flow_entry_idle_s(&a->flows, e) <= FAILOVER_ROUNDS &&
-	       holds(a, agent_config_authorization_of_dip(a->config, e->dip), a->review.done_handover);
+	       flow_review_holds(a, agent_config_authorization_of_dip(a->config, e->dip), a->review.done_handover);
 }
 
 // True: it has ended.
@@ -170,13 +149,15 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
 	if (a->cache != nullptr && tuple.protocol == IP_PROTO_UDP)
 		note_earlier_port(a, &tuple);
+	if (logging_is_on(a))
+		logging_review(a, e);
 	failover_review(a, e);
 	metering_review(a, e);
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
 	const bool has_its_vm = g != nullptr && g->vm_handover <= a->review.done_handover;
 	if (a->config->had_routes && flow_review_note_route(a, e)) {
 		counter_add(&a->counters.flows_forbidden, 1);
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 		return true;
 	}
 	if (has_its_vm && meets_walls(a, e)) {
@@ -185,22 +166,25 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 			return true;
 	}
 	if (has_its_vm && may_outlive_route(a->config, e, &tuple)) {
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 		return true;
 	}
 	if (has_its_vm && crosses_border(a, e, &tuple)) {
 		counter_add(&a->counters.flows_forbidden, 1);
-		agent_flow_remove(a, e);
+		agent_flow_end(a, e, FLOW_END_FORBIDDEN);
 		return true;
 	}
-	if (!knows_authorizations || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
+	if (!knows_authorizations || flow_review_holds(a, g, a->review.done_handover) ||
+	    (has_its_vm && flow_entry_is_forbidden(e)))
 		return false;
 	if (g == nullptr && awaits_resets(a, e)) {
 		a->review.again = mono_add_us(a->now, (FAILOVER_ROUNDS + 1) * (uint64_t)FAILOVER_ROUND_US);
 		return false;
 	}
+	const struct ground *of_dip = agent_config_authorization_of_dip(a->config, e->dip);
+	const bool has_vm = of_dip != nullptr && of_dip->vm_handover <= a->review.done_handover;
 	counter_add(&a->counters.flows_disowned, 1);
-	agent_flow_remove(a, e);
+	agent_flow_end(a, e, has_vm ? FLOW_END_REMOVED : FLOW_END_VM_GONE);
 	return true;
 }
 
@@ -248,8 +232,8 @@ static void review_portion(struct agent *a, uint32_t least_flows)
 	const bool knows_authorizations = !is_older_than_flows(a);
 	uint64_t budget = least_flows + r->end * mono_elapsed_us(r->last, a->now) / REVIEW_US;
 	r->last = a->now;
-	for (; budget > 0 && r->at < r->end; budget--) {
-		struct flow_entry *e = &a->flows.entries[r->at++];
+	for (; budget > 0 && r->at < r->end; budget--, r->at++) { // the pass is not complete during its last flow
+		struct flow_entry *e = &a->flows.entries[r->at];
 		if (e->state != FLOW_FREE && review(a, e, knows_authorizations))
 			r->ended = a->now;
 	}
@@ -265,7 +249,7 @@ bool agent_review_flows(struct agent *a)
 
 bool flow_review_finish_handovers(struct agent *a, uint32_t budget)
 {
-	if (!is_due(a) || a->config->grounds.last_handover == completed_handover(&a->review))
+	if (!is_due(a) || a->config->grounds.last_handover == flow_review_completed_handover(&a->review))
 		return true;
 	review_portion(a, budget);
 	return false;
