@@ -5,6 +5,7 @@
 
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
+#include "common/model/usage.h"
 
 #define TRAFFIC_METERS_MAX 8191u // of a host
 #define TRAFFIC_DEADLINE_MS 4000u // for a handshake: clients retransmit after 1 and 3 s
@@ -124,6 +125,7 @@ struct traffic_ask {
 	uint32_t n_vips; // 0: all
 	struct ip_addr *vips; // a message owns them; elsewhere they are borrowed
 	struct ip_addr below; // only VIPs with a lower address; unspecified: all
+	bool wants_usage; // the pages also have the host's rows of usage
 };
 
 struct traffic_page {
@@ -131,6 +133,8 @@ struct traffic_page {
 	bool has_more;
 	uint32_t n_rows;
 	struct traffic_row *rows; // ascending by key
+	uint32_t n_usage;
+	struct usage_row *usage;
 };
 
 // Orders by VIP, kind, protocol and port. The arguments may be any structs that begin with a traffic_key.

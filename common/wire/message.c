@@ -34,6 +34,7 @@ void node_status_fini(struct node_status *status)
 	memory_free(status->announce.interfaces);
 	memory_free(status->announce.unreached);
 	memory_free(status->traffic.rows);
+	memory_free(status->traffic.usage);
 	memory_free(status->live.rows);
 	memory_free(status->failures.items);
 	memset(status, 0, sizeof *status);

@@ -15,6 +15,11 @@ extern const struct record bearer_record;
 extern const struct record time_spans_record;
 extern const struct record access_request_record;
 extern const struct record access_reply_record;
+extern const struct record usage_row_record;
+extern const struct record usage_report_record;
+
+// For an array of uint64_t.
+extern const struct pb_codec counts_codec;
 
 // For a `char *` that owns a text of any length.
 extern const struct pb_codec lines_codec;

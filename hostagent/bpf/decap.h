@@ -170,6 +170,7 @@ static __always_inline enum punt_reason decap_later(struct __sk_buff *skb, struc
 	else
 		follow_client_datagram(r);
 	note_carried(skb, info, f, false, events, false);
+	count_usage(skb, e, info, USAGE_IN);
 	renew_hold(f);
 	return PUNT_NONE;
 }
@@ -243,6 +244,7 @@ static __always_inline __u32 decap_by_flow(struct __sk_buff *skb, struct packet 
 	if (!decap(skb, p, e, e->ports))
 		return PUNT_KERNEL_ERROR;
 	count_carried(skb, e, info);
+	count_usage(skb, e, info, USAGE_IN);
 	return CARRIED_SPECIAL;
 }
 

@@ -134,6 +134,7 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 	give_permit(f.record, e, permit);
 	note_first_packet(f.record, p, info);
 	note_carried(skb, info, &f, false, events, clamp_mss(skb, p, mss, e->mss));
+	count_usage(skb, e, info, USAGE_IN);
 	return PUNT_NONE;
 }
 

@@ -38,6 +38,7 @@ static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, str
 		f.record->is_answered = true;
 	}
 	note_carried(skb, info, &f, true, events, clamp_mss(skb, p, mss, e->mss));
+	count_usage(skb, e, info, USAGE_OUT);
 	translate_by(skb, p, e->key.dst, join_ports(e->key.ports >> 16, p->l4.dst_port), true);
 	return PUNT_NONE;
 }
@@ -51,6 +52,7 @@ static __always_inline enum punt_reason reply_by_flow(struct __sk_buff *skb, str
 		return reason;
 	translate_by(skb, p, e->addr, e->ports, true);
 	count_carried(skb, e, info);
+	count_usage(skb, e, info, USAGE_OUT);
 	return PUNT_NONE;
 }
 

@@ -172,7 +172,9 @@ static __always_inline void answer_request(struct __sk_buff *skb)
 	__u64 index = 0;
 	if (h != nullptr && LOAD(skb, offsetof(struct cache_request, format), &format) &&
 	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
-		if (control != nullptr)
+		if (format == CACHE_USAGE_FORMAT && answer_usage_request(skb, index))
+			return;
+		if (control != nullptr && format != CACHE_USAGE_FORMAT)
 			control->is_listening = false;
 		if (index == 0)
 			h->cursor = format == CACHE_RECORD_FORMAT ? (__u64)OF_RECORDS << CURSOR_PASS_SHIFT : 0;

@@ -6,6 +6,7 @@
 #include "common/bpf/lib/punt_seq.h"
 #include "hostagent/bpf/flows.h"
 #include "hostagent/bpf/rewrite.h"
+#include "hostagent/bpf/usage.h"
 
 enum { MSS_OPTION = 0x0204 }; // the option's kind and length
 

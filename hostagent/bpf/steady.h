@@ -101,6 +101,7 @@ static __always_inline FLATTEN bool take_steady(struct __sk_buff *skb, const boo
 		return false;
 	if (f.record->permit != cache_permit(place, e->version))
 		return false;
+	count_usage(skb, e, &info, USAGE_IN);
 	carry_steady(skb, is_ip6, &info, &f, e->addr, e->ports | (__be16)info.key.ports, false);
 	return true;
 }
@@ -141,6 +142,7 @@ static __always_inline FLATTEN enum steady_reply send_steady(struct __sk_buff *s
 	const struct cache_entry *e = f.record->permit != 0 ? find_entry_of_permit(f.record->permit) : nullptr;
 	if (e == nullptr || e->link != 0 || !fits(skb, &info, e->reply_mtu) || !goes_by_port_entry(&info, CACHE_REPLY))
 		return NOT_STEADY;
+	count_usage(skb, e, &info, USAGE_OUT);
 	carry_steady(skb, is_ip6, &info, &f, e->key.dst, join_ports(e->key.ports >> 16, client_port), true);
 	return STEADY_CARRIED;
 }

@@ -62,6 +62,7 @@ SUBPROGRAM int receive_bare(struct __sk_buff *skb, struct packet *p)
 		bpf_skb_vlan_pop(skb);
 	translate_by(skb, p, e->addr, e->ports, false);
 	count_carried(skb, e, &info);
+	count_usage(skb, e, &info, USAGE_IN);
 	return to_vm(skb, e, 0);
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/dpdk/port_io.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pages.h"
@@ -39,6 +40,23 @@ void data_plane_publish(struct data_plane *dp)
 	for (uint32_t i = 0; i < dp->n_shards; i++)
 		dpdk_poller_wake(&dp->loops[i]->poller);
 	data_plane_review_cache(dp);
+}
+
+int data_plane_set_usage(struct data_plane *dp, struct usage_counts *ports, const struct site_table *site)
+{
+	if (dp->usage != nullptr && dp->usage->ports == ports && memcmp(&dp->usage->site, site, sizeof *site) == 0)
+		return 0;
+	struct usage_view *usage = memory_array(1, sizeof *usage);
+	if (usage == nullptr)
+		return ERR_NO_MEMORY;
+	usage->ports = ports;
+	usage->site = *site;
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		atomic_store_explicit(&dp->loops[i]->usage_view, usage, memory_order_release);
+	data_plane_synchronize(dp);
+	memory_free(dp->usage);
+	dp->usage = usage;
+	return 0;
 }
 
 void data_plane_hold_uplink(struct data_plane *dp, bool holds)

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/bpf/cache/usage_layout.h"
 #include "common/dpdk/packet_filter.h"
 #include "common/base/error.h"
 #include "common/dpdk/uplink/failover_watch.h"
@@ -84,6 +85,10 @@ void data_plane_use_flows(struct data_plane *dp, const struct flow_table *tables
 // Takes `config`: ports of interfaces that left are closed, the worker goes over to it. New ones open by tend_ports. Returns the one
 // before, which is the caller's and no worker reads any more; NULL: there was none.
 NODISCARD struct agent_config *data_plane_set_config(struct data_plane *dp, struct agent_config *config);
+
+// Makes the workers count usage in `ports`, which has USAGE_PORTS elements and outlives them, by a copy of this table.
+// Returns ERR_NO_MEMORY if out of memory.
+NODISCARD int data_plane_set_usage(struct data_plane *dp, struct usage_counts *ports, const struct site_table *site);
 
 // While it holds, the frames for the machine wait in the uplink's ring.
 void data_plane_hold_uplink(struct data_plane *dp, bool holds);

@@ -14,6 +14,7 @@ struct data_plane {
 	struct dpdk_rcu rcu;
 	struct agent_config *config; // in use, owned
 	struct view *view; // likewise
+	struct usage_view *usage; // likewise
 	uint64_t generation;
 	struct passive_table passive; // the workers borrow it
 	bool has_room6; // the flow tables have memory for the addresses of IPv6

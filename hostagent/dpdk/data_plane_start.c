@@ -365,6 +365,7 @@ void data_plane_stop(struct data_plane *dp)
 	vm_ports_fini(&dp->vms);
 	node_ports_close(&dp->host);
 	free(dp->view);
+	memory_free(dp->usage);
 	dpdk_rcu_fini(&dp->rcu);
 	agent_config_destroy(dp->config);
 	memory_free(dp->passive.items);

@@ -14,8 +14,10 @@
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/self_source.h"
+#include "hostagent/core/path/packet/routes.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
+#include "hostagent/dpdk/loop_usage.h"
 #include "hostagent/dpdk/exchange.h"
 #include "hostagent/dpdk/host_state.h"
 
@@ -71,6 +73,12 @@ static uint16_t destination_of(const struct agent_packet *p)
 	return p->verdict == AGENT_TO_VM ? p->port : AGENT_NO_PORT;
 }
 
+static HOT_PATH void mark_if_routed(const struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
+{
+	if (p->verdict == AGENT_TO_VM && packet_is_from_tunnel(&p->in) && loop_is_member(l, p->port))
+		m->ol_flags |= FRAME_IS_ROUTED;
+}
+
 static void delay_packet(struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
 {
 	struct shaper_frame frame = { .lane = (uint16_t)(p->hold_slot - 1), .to = destination_of(p) };
@@ -86,8 +94,11 @@ static void delay_packet(struct loop *l, const struct agent_packet *p, struct rt
 		counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], 1);
 		return;
 	}
+	mark_if_routed(l, p, frame.frame);
 	shaper_put(&l->agent.shaper, frame, n_bytes);
 	counter_add(&l->agent.counters.egress_delayed, 1);
+	l->delayed.packets++;
+	l->delayed.bytes += n_bytes;
 }
 
 // A large frame waits as its packets, so that a full lane costs TCP some segments and not its whole flight.
@@ -128,12 +139,14 @@ static void send_delayed(struct loop *l)
 
 static void put(struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
 {
-	if (__builtin_expect(p->hold_slot != 0, 0))
+	if (__builtin_expect(p->hold_slot != 0, 0)) {
 		delay(l, p, m);
-	else if (p->verdict == AGENT_TO_UPLINK)
+	} else if (p->verdict == AGENT_TO_UPLINK) {
 		loop_put_uplink(l, m);
-	else
+	} else {
+		mark_if_routed(l, p, m);
 		loop_put_vm(l, p->port, m);
+	}
 }
 
 // What is too long for where it goes goes in fragments.
@@ -196,7 +209,10 @@ void loop_settle(struct loop *l, struct agent_packet *p, struct rte_mbuf *m, str
 void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t port)
 {
 	struct agent_packet packets[AGENT_BURST];
+	struct usage_note notes[AGENT_BURST];
 	const bool is_inbound = port == AGENT_NO_PORT;
+	for (uint16_t i = 0; !is_inbound && i < n; i++)
+		notes[i] = loop_usage_note(l, mbufs[i], port);
 	for (uint16_t i = 0; i < n; i++)
 		loop_begin_packet(&packets[i], mbufs[i], is_inbound ? 0 : port);
 	const bool is_captured = l->capture.tap != NULL;
@@ -210,8 +226,12 @@ void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t p
 		captured_end(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n);
 	for (uint16_t i = 0; l->agent.cache != NULL && i < n; i++)
 		services_on_delivered(&l->agent, &packets[i]);
-	for (uint16_t i = 0; i < n; i++)
-		loop_settle(l, &packets[i], mbufs[i], l->agent.now, port);
+	for (uint16_t i = 0; i < n; i++) {
+		if (is_inbound)
+			loop_settle(l, &packets[i], mbufs[i], l->agent.now, port);
+		else
+			loop_usage_settle(l, &packets[i], mbufs[i], l->agent.now, &notes[i]);
+	}
 }
 
 void loop_submit_from_vm(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t port)
@@ -433,6 +453,7 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	const struct view *view = atomic_load_explicit(&l->view, memory_order_acquire);
 	l->view_now = view;
 	l->agent.config = view->config;
+	l->usage = atomic_load_explicit(&l->usage_view, memory_order_acquire);
 	l->capture.tap = atomic_load_explicit(&l->capture_tap, memory_order_acquire);
 	if (view->generation != l->generation)
 		take_view(l, view);

@@ -64,6 +64,7 @@ struct loop {
 	struct gateway_set gateway_set;
 	struct dpdk_errands errands; // of the control thread
 	atomic_bool has_first_frame[AGENT_PORTS_MAX]; // of a port that stands by; the control thread takes it
+	_Atomic(const struct usage_view *) usage_view; // NULL: nothing is counted
 	_Atomic(struct capture_tap *) capture_tap; // NULL: no capture is on
 	struct watchdog_counter *iterations; // NULL: no watchdog
 	struct bgp_book *bgp_book; // NULL: there is none, or another worker or the routed links fill it
@@ -80,6 +81,8 @@ struct loop {
 	int vm_events_fd; // where the control thread hears that there is something new of a VM; borrowed
 	// Of the worker:
 	const struct view *view_now; // of this turn
+	const struct usage_view *usage; // likewise
+	struct usage_volume delayed; // the packets of one frame that the shaper has taken
 	struct captured capture;
 	struct agent agent;
 	struct flow_growth growth;

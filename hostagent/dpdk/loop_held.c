@@ -5,6 +5,7 @@
 #include "common/dpdk/eal.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
+#include "hostagent/dpdk/loop_usage.h"
 
 // The frame in a buffer that may be kept for a while: of the main pool, where it fits. NULL: it is too long, and as many like it are kept as
 // VM ports can spare.
@@ -67,8 +68,11 @@ void loop_submit_fragments(struct loop *l)
 		if (held->frame == nullptr)
 			continue; // it was too long to be kept
 		loop_begin_packet(&p, held->frame, held->port);
+		struct usage_note note = { .port = held->port };
+		if (released.slot >= FRAGMENT_SLOTS) // it has come from a VM
+			note = loop_usage_note(l, held->frame, held->port);
 		agent_release_fragment(&l->agent, &released, &p);
-		loop_settle(l, &p, held->frame, l->agent.now, held->port);
+		loop_usage_settle(l, &p, held->frame, l->agent.now, &note);
 		held->frame = nullptr;
 		if (++n % AGENT_BURST == 0)
 			loop_send_all(l);
@@ -123,6 +127,7 @@ void loop_submit_first_frames(struct loop *l)
 static void submit_held(struct loop *l, const struct held_frame *frames, uint16_t n, bool held_too_long)
 {
 	struct agent_packet packets[AGENT_BURST];
+	struct usage_note notes[AGENT_BURST];
 	const struct rte_mbuf *mbufs[AGENT_BURST];
 	l->sender = (uint16_t)(1 + frames[0].port); // those that go on are of one DIP
 	for (uint16_t i = 0; i < n; i++) {
@@ -130,6 +135,7 @@ static void submit_held(struct loop *l, const struct held_frame *frames, uint16_
 		packets[i].was_held = true;
 		packets[i].held_too_long = held_too_long;
 		mbufs[i] = frames[i].frame;
+		notes[i] = loop_usage_note(l, mbufs[i], frames[i].port);
 	}
 	if (l->capture.tap != nullptr)
 		captured_begin(&l->capture, &l->agent, packets, mbufs, n, 0);
@@ -140,7 +146,7 @@ static void submit_held(struct loop *l, const struct held_frame *frames, uint16_
 		if (packets[i].verdict == AGENT_HOLD && held_too_long)
 			loop_drop(l, frames[i].frame, DROP_SNAT_HOLD_TIMEOUT);
 		else
-			loop_settle(l, &packets[i], frames[i].frame, frames[i].since, frames[i].port);
+			loop_usage_settle(l, &packets[i], frames[i].frame, frames[i].since, &notes[i]);
 	}
 	loop_send_all(l);
 	loop_submit_fragments(l);

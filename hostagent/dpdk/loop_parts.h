@@ -16,6 +16,7 @@ static inline void loop_begin_packet(struct agent_packet *p, struct rte_mbuf *m,
 	p->port = port;
 	p->was_held = false;
 	p->held_too_long = false;
+	p->in.origin = FROM_MUX; // the burst path leaves it, and packet_is_from_tunnel must then be false
 }
 
 static inline void loop_drop(struct loop *l, struct rte_mbuf *m, enum drop_reason reason)

@@ -53,6 +53,7 @@ static void wait_or_look(struct loop *l, struct mono_time now)
 static void release_view(struct loop *l)
 {
 	l->view_now = nullptr;
+	l->usage = nullptr;
 	l->agent.config = nullptr;
 	dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 }

@@ -10,6 +10,7 @@
 #include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/self_source.h"
 #include "hostagent/dpdk/loop_parts.h"
+#include "hostagent/dpdk/loop_usage.h"
 
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n)
 {
@@ -19,25 +20,24 @@ uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n)
 	return n_packets;
 }
 
-// What a port did not take. Returns how many packets that were.
-static uint32_t drop_unsent(struct loop *l, struct rte_mbuf **frames, uint16_t n)
+// Drops the frames that a port did not take.
+static void drop_unsent(struct loop *l, struct rte_mbuf **frames, uint16_t n)
 {
-	if (n == 0)
-		return 0;
-	const uint32_t n_packets = loop_count_packets(frames, n);
-	counter_add(&l->agent.counters.drops[DROP_TX_FULL], n_packets);
+	counter_add(&l->agent.counters.drops[DROP_TX_FULL], loop_count_packets(frames, n));
 	rte_pktmbuf_free_bulk(frames, n);
-	return n_packets;
 }
 
-// Returns how many packets it took.
-static uint32_t send_frames(struct loop *l, struct tx_buffer *b, struct frame_port *port)
+// Sends the frames of the VM `number` through a port, and counts those that the port takes.
+static void send_frames(struct loop *l, uint16_t number, struct tx_buffer *b, struct frame_port *port)
 {
-	const uint32_t n_packets = loop_count_packets(b->frames, b->n);
+	const struct usage_sums offered = loop_usage_sum(b->frames, b->n);
 	const uint16_t n_sent = frame_port_send(port, b->frames, b->n);
-	const uint32_t n_dropped = drop_unsent(l, b->frames + n_sent, (uint16_t)(b->n - n_sent));
+	const uint16_t n_refused = (uint16_t)(b->n - n_sent);
+	const struct usage_sums refused = loop_usage_sum(b->frames + n_sent, n_refused);
+	counter_add(&l->vms[number].tx_packets, loop_usage_count_delivered(l, number, &offered, &refused));
+	if (n_refused > 0)
+		drop_unsent(l, b->frames + n_sent, n_refused);
 	b->n = 0;
-	return n_packets - n_dropped;
 }
 
 // Returns how many frames it took.
@@ -53,7 +53,7 @@ static uint16_t try_send_uplink(struct loop *l, struct rte_mbuf **frames, uint16
 void loop_trim_backlog(struct loop *l, uint32_t most_buffers)
 {
 	for (struct rte_mbuf *m; (m = fair_queue_evict(&l->backlog, most_buffers)) != nullptr;)
-		(void)drop_unsent(l, &m, 1);
+		drop_unsent(l, &m, 1);
 }
 
 // Each frame is tried once more, since the uplink may refuse only the first.
@@ -61,7 +61,7 @@ static void give_up_backlog(struct loop *l)
 {
 	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != nullptr; fair_queue_pop(&l->backlog))
 		if (try_send_uplink(l, &m, 1) == 0)
-			(void)drop_unsent(l, &m, 1);
+			drop_unsent(l, &m, 1);
 }
 
 bool loop_send_backlog(struct loop *l)
@@ -121,20 +121,18 @@ static bool has_permit(const struct rte_mbuf *m)
 }
 
 // Sends a VM's frames in their order. Those that bring a permit (cache/services.h) take the machine's port, whose
-// filter reads the permit. Returns how many packets the ports took.
-static uint32_t send_with_permits(struct loop *l, struct tx_buffer *b, struct frame_port *port)
+// filter reads the permit.
+static void send_with_permits(struct loop *l, uint16_t number, struct tx_buffer *b, struct frame_port *port)
 {
 	struct frame_port *of_machine = l->view_now->port[l->agent.config->machine_port];
-	uint32_t n_packets = 0;
 	for (uint16_t i = 0; i < b->n;) {
 		const bool has_permits = has_permit(b->frames[i]);
 		struct tx_buffer run = {};
 		while (i < b->n && has_permit(b->frames[i]) == has_permits)
 			run.frames[run.n++] = b->frames[i++];
-		n_packets += send_frames(l, &run, has_permits ? of_machine : port);
+		send_frames(l, number, &run, has_permits ? of_machine : port);
 	}
 	b->n = 0;
-	return n_packets;
 }
 
 static void send_vm(struct loop *l, uint16_t number)
@@ -145,6 +143,7 @@ static void send_vm(struct loop *l, uint16_t number)
 		exchange_put_all(l, l->agent.config->shard_of_port[number], HANDOFF_TO_VM, number, b);
 		return;
 	}
+	loop_usage_classify(l, b->frames, b->n);
 	if (loop_is_member(l, number))
 		b->n = loop_swap_to_member(l, b->frames, b->n, number);
 	if (self_source_is_used(&l->agent, number))
@@ -152,8 +151,10 @@ static void send_vm(struct loop *l, uint16_t number)
 			self_source_to_machine(&l->agent, rte_pktmbuf_mtod(b->frames[i], uint8_t *), b->frames[i]->data_len);
 	if (port->wants_large)
 		b->n = large_frames_merge(b->frames, b->n);
-	const bool may_have_permits = port->filtered_link != 0 && l->agent.config->machine_port != AGENT_NO_PORT;
-	counter_add(&l->vms[number].tx_packets, may_have_permits ? send_with_permits(l, b, port) : send_frames(l, b, port));
+	if (port->filtered_link != 0 && l->agent.config->machine_port != AGENT_NO_PORT)
+		send_with_permits(l, number, b, port);
+	else
+		send_frames(l, number, b, port);
 }
 
 static void send_messages(struct loop *l)

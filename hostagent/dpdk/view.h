@@ -4,8 +4,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/bpf/cache/usage_layout.h"
 #include "common/dpdk/frame_port.h"
 #include "hostagent/core/config/config.h"
+
+// Where the workers count usage (loop_usage.h). It is published by itself, since the flow cache does not depend on it.
+struct usage_view {
+	struct usage_counts *ports; // USAGE_PORTS of them, which outlive the workers
+	struct site_table site;
+};
 
 struct view {
 	uint64_t generation; // another one for every view, from 1

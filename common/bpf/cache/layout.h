@@ -113,7 +113,10 @@ struct cache_entry {
 			uint32_t earlier_table;
 			uint32_t awaited;
 		};
-		uint16_t vm_mac[3]; // at an agent, with `link`
+		struct { // at an agent
+			uint16_t vm_mac[3]; // with `link`
+			uint16_t port; // of the VM or the machine, whose usage counts the packets
+		};
 	};
 	uint32_t ports; // the ports with which the packet leaves
 	uint64_t addr[2];
@@ -399,7 +402,8 @@ struct cache_control {
 // A new agent sends this frame to the filters of its predecessor. They stop opening flows, fill in a report, and
 // send the frame back. Change the format's number with any change of a report.
 // CACHE_RECORD_FORMAT asks for the records that do not follow from the flow table, instead of the unread events.
-enum { CACHE_REQUEST_TYPE = 0x88b5, CACHE_REPORT_FORMAT = 1, CACHE_RECORD_FORMAT = 2 };
+// CACHE_USAGE_FORMAT asks for the usage of the port `index` (usage_layout.h).
+enum { CACHE_REQUEST_TYPE = 0x88b5, CACHE_REPORT_FORMAT = 1, CACHE_RECORD_FORMAT = 2, CACHE_USAGE_FORMAT = 3 };
 struct cache_request {
 	uint8_t macs[12];
 	uint16_t ether_type;

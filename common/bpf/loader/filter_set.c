@@ -40,6 +40,11 @@ static void resize_map(struct filter_set *s, const char *name, uint32_t n)
 	(void)bpf_map__set_autocreate(map, n != 0);
 }
 
+static uint32_t count_usage_lanes(const struct filter_set *s)
+{
+	return s->cache.n_cpus > 0 && s->cache.n_cpus < USAGE_LANES ? s->cache.n_cpus : USAGE_LANES;
+}
+
 static void size_cache(struct filter_set *s, const struct shared_settings *settings)
 {
 	const bool has_cache = settings->n_cache_sets != 0;
@@ -51,6 +56,8 @@ static void size_cache(struct filter_set *s, const struct shared_settings *setti
 	resize_map(s, "cache_pins", has_cache ? settings->n_pin_sets : 0);
 	resize_map(s, "cache_budgets", has_cache);
 	resize_map(s, "cache_cpus", has_cache ? s->cache.n_cpus : 0);
+	resize_map(s, "usage_control", has_cache);
+	resize_map(s, "usage_counts", has_cache ? count_usage_lanes(s) * USAGE_PORTS : 0);
 }
 
 static bool size_reply_tables(struct filter_set *s, struct shared_settings *settings, uint32_t max_flows,
@@ -146,6 +153,17 @@ static bool map_mux_memory(struct filter_set *s)
 	return m->cpus != nullptr && m->budgets != nullptr;
 }
 
+static bool map_usage(struct filter_set *s)
+{
+	struct usage_maps *m = &s->usage;
+	if (bpf_object__find_map_by_name(s->object, "usage_control") == nullptr)
+		return true;
+	m->n_lanes = count_usage_lanes(s);
+	m->control = map_memory(s, "usage_control", sizeof *m->control);
+	m->counts = map_memory(s, "usage_counts", m->n_lanes * USAGE_PORTS * sizeof *m->counts);
+	return m->control != nullptr && m->counts != nullptr;
+}
+
 static bool map_cache(struct filter_set *s, const struct shared_settings *settings)
 {
 	struct cache_memory *m = &s->cache;
@@ -161,7 +179,7 @@ static bool map_cache(struct filter_set *s, const struct shared_settings *settin
 		return false;
 	m->head->seed = seed;
 	read_clock_offsets(&m->control->monotonic_offset_ns, &m->control->boottime_offset_ns);
-	return map_mux_memory(s);
+	return map_mux_memory(s) && map_usage(s);
 }
 
 // Loads one build of the filters, and maps its memory. Returns an errno.
@@ -265,6 +283,9 @@ void filter_set_fini(struct filter_set *s)
 	unmap_memory(s->macs.peers, MAC_PEER_SETS * sizeof *s->macs.peers);
 	unmap_memory(s->macs.paths, MAC_PATH_SETS * sizeof *s->macs.paths);
 	s->macs = (struct mac_tables){};
+	unmap_memory(s->usage.control, sizeof *s->usage.control);
+	unmap_memory((void *)s->usage.counts, s->usage.n_lanes * USAGE_PORTS * sizeof *s->usage.counts);
+	s->usage = (struct usage_maps){};
 	reply_tables_fini(&s->replies);
 	bpf_object__close(s->object);
 	s->object = nullptr;

@@ -6,6 +6,7 @@
 #include "common/base/error.h"
 #include "common/model/routes/takeover.h"
 #include "common/bpf/cache/flow_cache.h"
+#include "common/bpf/cache/usage_layout.h"
 #include "common/bpf/lib/maps.h"
 #include "common/bpf/loader/mac_peers.h"
 #include "common/bpf/loader/reply_tables.h"
@@ -44,6 +45,20 @@ struct filter_builds {
 	} usual, compat; // the second one is for older kernels (common/bpf/lib/compat.h)
 };
 
+// The memory by which an agent's filters count usage. It is all 0 without a flow cache.
+struct usage_maps {
+	struct usage_control_block *control;
+	const struct usage_counts *counts; // by lane and port
+	uint32_t n_lanes;
+};
+
+// The agent's request for the counts of an earlier agent's filters, which are fetched when these replace them.
+struct earlier_usage {
+	uint64_t filters_id;
+	uint32_t n_ports; // 0: there is no request
+	struct usage_counts *counts; // by port; borrowed. Those that cannot be fetched stay as they are
+};
+
 struct filter_set {
 	struct bpf_object *object;
 	struct {
@@ -61,6 +76,8 @@ struct filter_set {
 	bool is_compat; // the kernel has accepted only the build for Linux 5.10
 	struct reply_tables replies;
 	struct mac_tables macs;
+	struct usage_maps usage;
+	struct earlier_usage earlier_usage;
 };
 
 // Loads the filters and maps their memory. If the kernel refuses them with XDP or with a flow cache, they are loaded

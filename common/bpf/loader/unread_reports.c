@@ -12,15 +12,21 @@
 
 enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends
 
-// Requests one report from the filter. The request is addressed to the machine's own MAC address, so it never reaches
-// the wire, whichever version the filter has.
+// Sends a request to the filter, and replaces it with the answer. The request is addressed to the machine's own MAC
+// address, so it never reaches the wire, whichever version the filter has.
+static bool exchange_request(int fd, const uint8_t mac[6], struct cache_request *q)
+{
+	q->ether_type = htons(CACHE_REQUEST_TYPE);
+	memcpy(q->macs, mac, 6);
+	return send(fd, q, sizeof *q, 0) == sizeof *q && recv(fd, q, sizeof *q, 0) == sizeof *q && q->format != 0;
+}
+
 static bool request_report(int fd, const uint8_t mac[6], uint16_t format, uint16_t traits, uint64_t index,
                            struct cache_report *ret_report)
 {
-	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = format, .index = index };
-	memcpy(q.macs, mac, 6);
+	struct cache_request q = { .format = format, .index = index };
 	q.report.traits = traits | CACHE_OF_VM; // without this, the filters of 0.7.0 omit the flows of VMs
-	if (send(fd, &q, sizeof q, 0) != sizeof q || recv(fd, &q, sizeof q, 0) != sizeof q || q.format == 0)
+	if (!exchange_request(fd, mac, &q))
 		return false;
 	*ret_report = q.report;
 	return true;
@@ -60,6 +66,31 @@ uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const u
 			reply_tables_restore_report(&s->replies, &report);
 	}
 	return n;
+}
+
+static bool request_usage(int fd, const uint8_t mac[6], struct earlier_usage *wanted, uint32_t port)
+{
+	struct cache_request q = { .format = CACHE_USAGE_FORMAT, .index = port };
+	struct usage_report report = { .filters_id = wanted->filters_id };
+	memcpy(&q.report, &report, sizeof report);
+	if (!exchange_request(fd, mac, &q))
+		return false;
+	memcpy(&report, &q.report, sizeof report);
+	wanted->counts[port] = report.counts;
+	return true;
+}
+
+// The first request ends the filter's flow cache. Another CPU may be in the middle of a packet then, so that port is
+// asked for again.
+void unread_reports_fetch_usage(struct filter_set *s, uint32_t port_index, const uint8_t mac[6])
+{
+	struct earlier_usage *wanted = &s->earlier_usage;
+	if (wanted->n_ports == 0)
+		return;
+	SCOPED_FD const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+	bool has_answer = fd >= 0 && listen_for_answers(fd, port_index) && request_usage(fd, mac, wanted, 0);
+	for (uint32_t port = wanted->n_ports; has_answer && port > 0; port--)
+		has_answer = request_usage(fd, mac, wanted, port - 1);
 }
 
 uint32_t unread_reports_count_remapped_direct(uint32_t port_index)

@@ -13,6 +13,10 @@
 // Returns the number of reports.
 uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6], uint16_t format);
 
+// Fetches s->earlier_usage from the filter behind this port, if it is the one that the request names. That filter's
+// flow cache then ends, so call this just before the last of the earlier filters on the uplink is replaced.
+void unread_reports_fetch_usage(struct filter_set *s, uint32_t port_index, const uint8_t mac[6]);
+
 // Returns the number of the machine's own connections whose client port the filters behind this port still change
 // (hostagent/bpf/remaps.h). No agent may be running.
 uint32_t unread_reports_count_remapped_direct(uint32_t port_index);

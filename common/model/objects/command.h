@@ -10,6 +10,7 @@
 #include "common/model/objects/transaction.h"
 #include "common/model/objects/vip_version.h"
 #include "common/model/time_spans.h"
+#include "common/model/usage.h"
 
 // A part of a whole state (the bytes of a snapshot) that is on its way: into a backup, or back.
 struct state_part {
@@ -27,6 +28,7 @@ struct state_command {
 	struct snat_op_list ops;
 	struct event_list events; // that the leader saw; what the changes themselves bring is not among them
 	struct owner_report_list owner_reports; // the leader proposes them in a command of their own
+	struct usage_rows usage; // likewise. Each manager adds them to its files, and the state does not change
 	struct command_terms terms;
 	char author[AUTHOR_BYTES]; // who asked for the changes; "": the managers themselves, or not known
 	char from[IP_ENDPOINT_TEXT_BYTES]; // where the author was connected from, for the audit record
@@ -62,6 +64,8 @@ static inline void state_command_fini(struct state_command *c)
 	snat_op_list_fini(&c->ops);
 	event_list_fini(&c->events);
 	owner_report_list_fini(&c->owner_reports);
+	memory_free(c->usage.items);
+	c->usage = (struct usage_rows){};
 	command_terms_fini(&c->terms);
 	state_part_fini(&c->restore);
 }

@@ -137,9 +137,11 @@ static int use_store(struct control *c, const struct config_change *change)
 		agent_config_destroy(config);
 		return code;
 	}
+	usage_control_follow_site(c->usage);
 	struct agent_config *before = data_plane_get_config(c->dp) == NULL && c->shared != NULL
 	                                  ? begin_sharing(c, config)
 	                                  : data_plane_set_config(c->dp, config);
+	usage_control_follow_ports(c->usage);
 	claim_control_on_config(&c->claims, before);
 	if (before != NULL && has_vms)
 		flow_transfer_follow(c->dp, before, c->handles);
@@ -417,6 +419,7 @@ static void on_tend(uv_timer_t *timer)
 	send_orders(c);
 	control_save_seen(c);
 	tend_traffic(c);
+	usage_control_poll(c->usage, c->snat.is_up);
 	if (c->link != nullptr && manager_link_site_schema(c->link) >= SCHEMA_EXPLICIT)
 		data_plane_pass_anywhere(c->dp);
 	tend_attachments(c);
@@ -793,6 +796,19 @@ static int start_moves(struct control *c, struct error *err)
 	return 0;
 }
 
+static int start_usage(struct control *c, struct error *err)
+{
+	const struct usage_control_parts parts = { .loop = c->loop,
+		                                       .config = c->config,
+		                                       .dir = c->dir,
+		                                       .store = &c->store,
+		                                       .dp = c->dp,
+		                                       .filters = shared_uplink_steering(c->shared),
+		                                       .link = &c->link,
+		                                       .troubles = &c->troubles };
+	return usage_control_create(&parts, &c->usage, err);
+}
+
 static int restore_routes(void *user, struct error *err)
 {
 	struct control *c = user;
@@ -907,6 +923,8 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 		code = start_prober(c, loop, err);
 	if (code == 0)
 		code = take_captures(c, err);
+	if (code == 0)
+		code = start_usage(c, err);
 	if (code == 0) {
 		const bool has_work = load_last(c);
 		code = node_config_subscribe(&config->node, ROLE_AGENT, loop, &link_handler, c, has_work, &c->link, err);
@@ -963,6 +981,7 @@ void control_destroy(struct control *c)
 {
 	if (c == NULL)
 		return;
+	usage_control_stop(c->usage);
 	if (c->snat.is_up && c->snat.leases.n > 0)
 		control_save(c); // a leader was there until now
 	if (c->snat.is_up) // what is given back in this moment the next process has again
@@ -975,6 +994,7 @@ void control_destroy(struct control *c)
 	state_saver_destroy(c->for_boot.saver);
 	membership_socket_destroy(c->membership);
 	manager_link_destroy(c->link);
+	usage_control_destroy(c->usage);
 	move_control_destroy(c->moves);
 	local_socket_destroy(c->socket);
 	prober_destroy(c->prober);

@@ -31,6 +31,7 @@
 #include "hostagent/io/health/prober.h"
 #include "hostagent/io/snat/snat_control.h"
 #include "hostagent/io/health/traffic_control.h"
+#include "hostagent/io/usage/usage_control.h"
 
 #define REFUSED_FLOWS_MS 60000u // for which the alarm outlasts the last refusal
 
@@ -62,6 +63,7 @@ struct control {
 	struct prober *prober;
 	struct ejections ejections;
 	struct traffic_control traffic;
+	struct usage_control *usage;
 	uv_timer_t mux_reports;
 	uint64_t asked_until_ms; // until then a mux wants them
 	struct modes modes;

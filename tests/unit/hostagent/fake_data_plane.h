@@ -9,6 +9,7 @@
 struct data_plane {
 	struct agent_config *config;
 	uint32_t n_configs; // how many it was given
+	struct usage_counts *usage; // where the workers would count
 	uint32_t n_tended;
 	uint32_t n_scan_slices; // that were asked for
 	enum vm_port_state state; // of all ports, as what follows

@@ -97,7 +97,7 @@ enum punt_reason reach_name_port(const struct agent *a, struct addr_ref dip, str
 	const uint16_t port = agent_config_lookup_dip(a->config, dip);
 	if (e->key.action != CACHE_UNWRAP && a->config->has_egress_limit[port]) // only the worker can delay a packet
 		return PUNT_RATE_LIMIT;
-	t->cookie.port = port;
+	t->cookie.port = e->port = port;
 	if (port == a->config->machine_port)
 		return PUNT_NONE;
 	e->link = a->links[port].index;

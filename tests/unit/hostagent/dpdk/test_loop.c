@@ -3,12 +3,13 @@
 #include <rte_mbuf.h>
 #include <stdlib.h>
 
-#include "common/base/memory.h"
+#include "common/base/scope.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/port_io.h"
 #include "common/packet/checksum.h"
 #include "common/packet/signed/fastpath.h"
 #include "hostagent/core/chain/chain.h"
+#include "hostagent/core/traffic/site_table.h"
 #include "hostagent/dpdk/loop.h"
 #include "hostagent/dpdk/loop_send.h"
 #include "tests/support/suite.h"
@@ -45,6 +46,8 @@ static struct loop *l;
 static struct dpdk_rcu rcu;
 static struct view view;
 static struct mono_time now;
+static struct usage_counts used[USAGE_PORTS];
+static struct usage_view usage = { .ports = used };
 
 // ---- the agent ----
 
@@ -81,8 +84,17 @@ static void start(void)
 	ck_assert_msg(snat_rings_init(&l->rings, NULL, &err) == 0, "%s", err.text);
 	ck_assert_int_eq(dpdk_rcu_init(&rcu, 1), 0);
 	l->rcu = &rcu;
+	memset(used, 0, sizeof used);
+	site_table_build(&usage.site, &f.store);
+	l->usage_view = &usage;
 	publish();
 }
+
+#define EXPECT_USED(port, zone, direction, n_packets, n_bytes)                \
+	do {                                                                      \
+		ck_assert_uint_eq(used[port].of[zone][direction].packets, n_packets); \
+		ck_assert_uint_eq(used[port].of[zone][direction].bytes, n_bytes);     \
+	} while (0)
 
 static void begin(void)
 {
@@ -200,6 +212,10 @@ START_TEST(packets_go_between_clients_and_vms_and_are_counted)
 	ck_assert_uint_eq(l->vms[0].tx_packets, 1);
 	ck_assert_uint_eq(l->vms[1].rx_packets, 0);
 	ck_assert_uint_eq(l->vms[1].tx_packets, 1);
+	EXPECT_USED(0, USAGE_INTERNET, USAGE_IN, 1, 40);
+	EXPECT_USED(0, USAGE_INTERNET, USAGE_OUT, 1, 40);
+	EXPECT_USED(0, USAGE_SITE, USAGE_OUT, 1, 40);
+	EXPECT_USED(1, USAGE_SITE, USAGE_IN, 1, 40);
 	ck_assert_uint_eq(pass(1), 0);
 }
 END_TEST
@@ -245,6 +261,33 @@ START_TEST(a_members_frames_pass_its_port_once_each_way)
 	pass(1);
 	EXPECT_NEXT("ip4 203.0.113.40:");
 	ck_assert_uint_eq(dropped(DROP_OUTSIDE_NETWORK), 1);
+	EXPECT_USED(WEB, USAGE_SITE, USAGE_OUT, 1, 40);
+	EXPECT_USED(WEB, USAGE_SITE, USAGE_IN, 1, 40);
+	EXPECT_USED(WEB, USAGE_INTERNET, USAGE_OUT, 9, 9 * 40);
+}
+END_TEST
+
+// DB routes for 192.168.50.0/24, which counts as a part of the Internet here.
+START_TEST(traffic_through_a_router_of_the_network_stays_in_the_site)
+{
+	const struct test_tuple back = members_tuple(DB, "192.168.50.9", 443, "10.0.0.5", 1);
+	const struct test_frame answer = test_tcp(&back, TCP_SYN | TCP_ACK, NULL, 0);
+	members_init(&f, N_FLOWS);
+	members_add_routes(&f);
+	start();
+	usage.site.first_bytes[false][192] = SITE_HAS_NONE;
+	view.open[0] = DB;
+	view.port[DB] = TAKE(view.port[0]);
+	view.mtu[DB] = 1500;
+	member_sends("192.168.50.9", 1);
+	pass(1);
+	ring_port_put(from_vms[0], pool, &answer);
+	pass(1);
+	for (enum usage_direction direction = 0; direction < USAGE_DIRECTIONS; direction++) {
+		EXPECT_USED(WEB, USAGE_SITE, direction, 1, 40);
+		EXPECT_USED(DB, USAGE_SITE, direction, 1, 40);
+	}
+	view.port[DB] = NULL;
 }
 END_TEST
 
@@ -278,6 +321,7 @@ START_TEST(a_vm_that_does_not_read_stops_no_other)
 	EXPECT_NEXT("198.51.100.7:40000 > 10.1.1.11:8080");
 	ck_assert_uint_eq(dropped(DROP_TX_FULL), 1);
 	ck_assert_uint_eq(l->vms[1].tx_packets, 0);
+	EXPECT_USED(1, USAGE_INTERNET, USAGE_IN, 0, 0);
 }
 END_TEST
 
@@ -487,6 +531,8 @@ START_TEST(a_large_frame_passes_whole_between_vms_and_counts_as_its_packets)
 	ck_assert_uint_eq(m->pkt_len, ETH_BYTES + IP4_TCP_BYTES + LARGE_SEGMENTS * SEGMENT_BYTES);
 	ck_assert_uint_eq(l->vms[0].rx_packets, LARGE_SEGMENTS);
 	ck_assert_uint_eq(l->vms[1].tx_packets, LARGE_SEGMENTS);
+	EXPECT_USED(0, USAGE_SITE, USAGE_OUT, LARGE_SEGMENTS, LARGE_SEGMENTS * (IP4_TCP_BYTES + SEGMENT_BYTES));
+	EXPECT_USED(1, USAGE_SITE, USAGE_IN, LARGE_SEGMENTS, LARGE_SEGMENTS * (IP4_TCP_BYTES + SEGMENT_BYTES));
 	rte_pktmbuf_free(m);
 	EXPECT_NOTHING();
 }
@@ -646,6 +692,7 @@ START_TEST(fragments_wait_for_their_first_one_for_five_seconds)
 	ck_assert_uint_eq(rte_mempool_in_use_count(pool), 2);
 	pass(200 * MS);
 	ck_assert_uint_eq(dropped(DROP_FRAGMENT_TIMEOUT), 2);
+	EXPECT_USED(0, USAGE_INTERNET, USAGE_OUT, 1, 40); // the handshake
 	ck_assert_uint_eq(rte_mempool_in_use_count(pool), 0);
 	EXPECT_NOTHING();
 }
@@ -668,6 +715,7 @@ START_TEST(fragments_that_waited_follow_their_first_one)
 	EXPECT_NEXT("> 10.1.1.11");
 	EXPECT_NEXT("> 10.1.1.11");
 	EXPECT_NOTHING();
+	EXPECT_USED(0, USAGE_INTERNET, USAGE_IN, 4, 40 + 60 + 2 * 100);
 }
 END_TEST
 
@@ -714,6 +762,8 @@ START_TEST(packets_that_wait_for_ports_go_on_in_their_order_or_are_answered_afte
 	ck_assert(ring_port_take(sent_vm2, &reset));
 	(void)test_format(test_data(&reset), reset.len, text, sizeof text);
 	ck_assert_ptr_nonnull(strstr(text, SERVER ":80 > 10.1.1.12:40000 tcp R"));
+	EXPECT_USED(0, USAGE_INTERNET, USAGE_OUT, 3, 3 * 40);
+	EXPECT_USED(1, USAGE_INTERNET, USAGE_OUT, 0, 0);
 }
 END_TEST
 
@@ -1033,6 +1083,8 @@ START_TEST(a_large_frame_over_the_limit_loses_only_its_tail_and_the_rest_is_pace
 	const uint32_t n_waiting = l->agent.shaper.n;
 	ck_assert_uint_ge(n_waiting, SHAPER_DELAY_US / (5 * MS));
 	ck_assert_uint_eq(l->agent.counters.egress_delayed + dropped(DROP_OVER_DIP_BPS), 4 * LARGE_SEGMENTS);
+	const uint64_t n_passed = l->agent.counters.egress_delayed;
+	EXPECT_USED(0, USAGE_SITE, USAGE_OUT, n_passed, n_passed * (IP4_TCP_BYTES + SEGMENT_BYTES));
 	drop_all(sent);
 	for (uint32_t i = 0; i < n_waiting; i++) {
 		pass(5 * MS);
@@ -1090,6 +1142,7 @@ int main(void)
 		a_connection_that_new_walls_forbid_ends_without_a_packet,
 		a_view_is_published_with_a_grace_period,
 		a_members_frames_pass_its_port_once_each_way,
+		traffic_through_a_router_of_the_network_stays_in_the_site,
 		a_large_frame_passes_whole_between_vms_and_counts_as_its_packets,
 		the_uplink_gets_the_packets_of_a_large_frame,
 		packets_of_a_connection_reach_a_vm_that_takes_large_frames_as_one,
