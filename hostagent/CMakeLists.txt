@@ -146,6 +146,8 @@ ananta_pure_library(agent_core SOURCES
   core/health/evidence.c
   core/traffic/limit_counts.c
   core/traffic/meters.c
+  core/traffic/site_table.c
+  core/traffic/usage_ledger.c
   core/walls/fair_queue.c
   core/walls/range_trie.c
   core/walls/refusal_log.c
@@ -180,6 +182,7 @@ ananta_library(agent_dpdk SOURCES
   dpdk/loop_members.c
   dpdk/loop_run.c
   dpdk/loop_send.c
+  dpdk/loop_usage.c
   dpdk/loop_poll.c
   dpdk/shards/inbox.c
   dpdk/snat_rings.c
@@ -210,6 +213,8 @@ ananta_library(agent_io SOURCES
   io/loader/steered.c
   io/snat/snat_control.c
   io/health/traffic_control.c
+  io/usage/usage_control.c
+  io/usage/usage_files.c
   io/vm_runs.c
   io/walls_status.c
   DEPENDS agent_core bgp bpf_loader io wire)

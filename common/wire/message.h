@@ -104,6 +104,7 @@ enum message_type {
 	MESSAGE_CONNECTIONS_REPLY,
 	MESSAGE_OWNER_REPORTS, // agent to leader: where backends have moved flows; not answered
 	MESSAGE_CLOSE_REQUEST, // to the leader; answered by a CONNECTIONS_REPLY
+	MESSAGE_USAGE_REPORT, // agent to leader: closed rows of usage; answered by a COMMAND_REPLY once they are stored
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -491,6 +492,7 @@ struct message {
 		struct leases_reply leases;
 		struct health_report health;
 		struct owner_reports owner_reports;
+		struct usage_rows usage; // USAGE_REPORT
 		uint64_t after_seq; // EVENTS_REQUEST: events after this one; 0: all that are kept
 		struct {
 			struct event_list events; // EVENTS_REPLY

@@ -311,7 +311,7 @@ static int take_counts(const struct field *f, const ProtobufCMessage *pb, const 
 		counts[i] = (*(uint64_t **)pb_slot(pb, d))[i];
 	return 0;
 }
-static const struct pb_codec counts_codec = { put_counts, take_counts };
+const struct pb_codec counts_codec = { put_counts, take_counts };
 #define release_counts nullptr
 
 static bool put_buckets(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
@@ -399,6 +399,7 @@ ROWS(command) = {
 	{ NUMBER(state_command, clock_error_ms) },
 	{ GROWING("events", state_command, events), .record = &event_record },
 	{ GROWING("owner_reports", state_command, owner_reports), .record = &owner_report_record },
+	{ GROWING("usage", state_command, usage), .record = &usage_row_record },
 	{ TEXT(state_command, author) },
 	{ .type = FIELD_NUMBER, AS("since_version", state_command, terms.since_version) },
 	{ GROWING("expects", state_command, terms.expects), .record = &expect_record },
@@ -783,6 +784,7 @@ ROWS(traffic_ask) = {
 	{ NUMBER(traffic_ask, page) },
 	{ LIST(FIELD_ADDRS, traffic_ask, vips), .most = TRAFFIC_ASK_VIPS_MAX, .is_closed = true },
 	{ ADDR_OR_NONE(traffic_ask, below) },
+	{ FLAG(traffic_ask, wants_usage) },
 };
 RECORD_OF(traffic_ask, "a request for traffic");
 
@@ -790,6 +792,7 @@ ROWS(traffic_page) = {
 	{ FLAG(traffic_page, is_known) },
 	{ FLAG(traffic_page, has_more) },
 	{ LIST(FIELD_LIST, traffic_page, rows), .most = TRAFFIC_PAGE_ROWS, .record = &traffic_row_record },
+	{ LIST(FIELD_LIST, traffic_page, usage), .most = USAGE_PAGE_ROWS, .record = &usage_row_record },
 };
 RECORD_OF(traffic_page, "a page of traffic");
 
@@ -1565,6 +1568,7 @@ const struct message_body message_bodies[] = {
 	PART(ISSUER_REPLY, ISSUER_REPLY, issuer_change, issuer_change),
 	PART(REPAIR_REQUEST, REPAIR_REQUEST, repair_request, repair),
 	PART(VIP_MOVE_REQUEST, VIP_MOVE_REQUEST, vip_move, vip_move),
+	PART(USAGE_REPORT, USAGE_REPORT, usage_report, usage),
 	PART(SAMPLE_REQUEST, SAMPLE_REQUEST, dip_sample, sample),
 	PART(SAMPLE_REPORT, SAMPLE_REPORT, dip_sample, sample),
 	PART(OWNER_REPORTS, OWNER_REPORTS, owner_reports, owner_reports),

@@ -143,6 +143,8 @@ static int restore_filters(struct shared_uplink *u, uint32_t *repaired, struct e
 			keep_first(u, places[i], id, repaired);
 		if (id == u->filter_set.filters[i].id)
 			continue;
+		if (i == FILTER_SEND && id != 0)
+			unread_reports_fetch_usage(&u->filter_set, u->port.port, u->link.mac);
 		TRY(link_setup_put_filter(places[i], u->filter_set.filters[i].fd, err));
 		*repaired |= REPAIRED_FILTERS;
 	}

@@ -217,6 +217,9 @@
 	TROUBLE(FLOWS_REFUSED, "flows-refused", WARN, HOSTS, \
 	  "raise `max_flows` or `max_dip_flows` in the agent's configuration, or add backends on other hosts", "host", \
 	  "its [flow table](flows.md#when-the-table-fills) has refused new flows in the last minute") \
+	TROUBLE(USAGE_NOT_SAVED, "usage-not-saved", WARN, HOSTS, \
+	  "make room in the agent's `state_dir` and in its `tls` directory", "host", \
+	  "it cannot write a file of its [usage meters](../guides/billing.md), so a crash or a power cut may lose traffic") \
 	TROUBLE(MUX_BEHIND, "mux-behind", WARN, MUXES, \
 	  "if it lasts, check the mux's log and load, and the leader's with `anantactl cluster status --verbose`", "mux", \
 	  "it lacks changes that are more than 3 s old. The leader reports this one, and raises no event for it") \

@@ -125,6 +125,8 @@
 	X(issuer_generation, GAUGE, "A number that rises with each change of the issuers that this manager accepts.") \
 	X(issuer_renewal_days, GAUGE, "Days left when the issuer renews a certificate. 0 without an issuer.") \
 	X(issuer_replacing, GAUGE, "1 while the issuer is being replaced, and the old one is still accepted.") \
+	X(usage_rows, COUNTER, "Rows of usage that this manager has stored and acknowledged as the leader.") \
+	X(usage_reports_refused, COUNTER, "Reports of usage that agents must repeat, because the queue or the disk was full.") \
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_span_us, GAUGE, "How long the audit record lasts once it has filled audit.max_mb. 0 while it has room.") \
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \

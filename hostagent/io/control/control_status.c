@@ -148,6 +148,7 @@ void control_fill_status(struct node_status *status, void *user)
 		prober_report_live(c->prober, &status->live);
 	direct_control_fill(&c->direct, status);
 	traffic_control_fill(&c->traffic, status);
+	usage_control_fill(c->usage, status);
 	status_filler_run(&c->uplink_filler, status);
 	node_troubles_fill(&c->troubles, status);
 	announcer_fill(&c->announcer, status);

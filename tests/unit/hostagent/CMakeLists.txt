@@ -22,6 +22,7 @@ ananta_test(agent-prober VIRTUAL SOURCES io/health/test_prober.c DEPENDS agent_i
 ananta_test(agent-probes-model PURE SOURCES core/health/probes/test_probes_model.c DEPENDS agent_core test_vips)
 ananta_test(agent-handle-sweeper PURE SOURCES core/test_handle_sweeper.c DEPENDS agent_core test_objects)
 ananta_test(agent-lease-set PURE SOURCES core/snat/test_lease_set.c DEPENDS agent_core test_support test_vips)
+ananta_test(agent-usage PURE SOURCES core/traffic/test_usage.c DEPENDS agent_fixture)
 ananta_test(agent-hold-queue PURE SOURCES core/snat/test_hold_queue.c DEPENDS agent_core)
 # The edges' files without DPDK: control.c, which needs a data plane, is left out of the link by the archive.
 ananta_test(agent-state REAL SOURCES io/test_state.c DEPENDS agent_io agent_fixture)

@@ -167,6 +167,12 @@ void data_plane_open_machine(struct data_plane *dp)
 {
 }
 
+int data_plane_set_usage(struct data_plane *dp, struct usage_counts *ports, const struct site_table *site)
+{
+	dp->usage = ports;
+	return 0;
+}
+
 void data_plane_synchronize(struct data_plane *dp)
 {
 }
