@@ -66,6 +66,8 @@ static void read_page(struct traffic_reader *r, struct host_cursor *at, const st
 {
 	r->n_silent += !page->is_known;
 	at->has_more = page->has_more;
+	for (uint32_t i = 0; r->on_usage != nullptr && i < page->n_usage; i++)
+		r->on_usage(&page->usage[i], r->usage_user);
 	for (uint32_t i = 0; i < page->n_rows; i++) {
 		struct traffic_row row = page->rows[i];
 		if (traffic_key_compare(&row.key, &at->last) <= 0)
@@ -74,7 +76,8 @@ static void read_page(struct traffic_reader *r, struct host_cursor *at, const st
 		for (uint32_t k = 0; row.key.kind == TRAFFIC_OF_SNAT && k < at->host->n_dips; k++)
 			if (ip_addr_equal(&at->host->dips[k].dip, &row.key.dip))
 				row.counts.outcomes[TRAFFIC_LIMITED] = at->host->dips[k].snat.refused;
-		r->on_row(&row, at->host->name, r->user);
+		if (r->on_row != nullptr)
+			r->on_row(&row, at->host->name, r->user);
 	}
 }
 

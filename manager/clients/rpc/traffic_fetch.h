@@ -21,6 +21,9 @@ struct traffic_reader {
 	// Gets each host once, with the `arrivals` of the first VIP of `ask`. NULL is fine.
 	void (*on_host)(const struct node_status *host, void *user);
 	void *user;
+	// Gets the rows of usage, which `ask` must want. A closed row may come twice.
+	void (*on_usage)(const struct usage_row *row, void *usage_user);
+	void *usage_user;
 	uint32_t n_silent; // a result: hosts that did not answer
 };
 

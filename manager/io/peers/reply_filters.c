@@ -10,6 +10,7 @@
 #include "common/model/event_object.h"
 #include "common/model/schema.h"
 #include "manager/core/trust/rights.h"
+#include "manager/core/usage/usage_reports.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 
@@ -123,6 +124,7 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	move_live_rows(sight, &seen.live, &status->live);
 	MOVE_SEEN(&seen, status, talkers, sight_has_vip(sight, &item->vip));
 	MOVE_SEEN(&seen.traffic, &status->traffic, rows, sight_has_vip(sight, &item->key.vip));
+	MOVE_SEEN(&seen.traffic, &status->traffic, usage, usage_is_visible(sight, item->subject.tenant));
 	seen.traffic.is_known = status->traffic.is_known;
 	seen.traffic.has_more = status->traffic.has_more;
 	MOVE_SEEN(&seen, status, unused, sight_has_vip(sight, item));

@@ -10,6 +10,8 @@
 #include "common/io/rpc/status_report.h"
 #include "manager/core/distribution/visibility.h"
 #include "manager/core/health/traffic_evaluator.h"
+#include "manager/core/usage/usage_reports.h"
+#include "manager/io/peers/commands.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
@@ -103,7 +105,8 @@ static size_t status_max_bytes(const struct node_status *s)
 	       s->n_troubles * (sizeof(struct trouble) + 16) + s->n_sessions * (sizeof(struct bgp_session) + 16) +
 	       s->n_groups * (sizeof(struct group_refusals) + 16) + s->n_gateways * (sizeof(struct gateway_status) + 16) +
 	       s->n_uplinks * (sizeof(struct uplink_status) + 48) + s->live.n * (sizeof(struct live_row) + 32) +
-	       s->n_refused * (sizeof(struct refusal) + 32) + s->traffic.n_rows * 2 * sizeof(struct traffic_row);
+	       s->n_refused * (sizeof(struct refusal) + 32) + s->traffic.n_rows * 2 * sizeof(struct traffic_row) +
+	       s->traffic.n_usage * (sizeof(struct usage_row) + 64);
 }
 
 static void filter(struct nodes_query *q)
@@ -307,7 +310,9 @@ void nodes_query_on_status(struct peer *p, uint64_t request_id, struct node_stat
 	node_status_trim(status, q->request.detail);
 	status->failures.n = 0;
 	if (item->role != ROLE_AGENT)
-		status->traffic.n_rows = 0;
+		status->traffic.n_rows = status->traffic.n_usage = 0;
+	usage_reports_correct(&server_readable_state(p->server)->store, item->name, server_clock_ms(),
+	                      status->traffic.usage, status->traffic.n_usage);
 	traffic_judge_filter_rows(&server_readable_state(p->server)->store, item->name, &status->traffic);
 	nodes_batch_take(item, p->node, status);
 	if (--q->n_unanswered == 0)

@@ -14,6 +14,7 @@
 #include "manager/clients/api/facts/vip_verdict.h"
 #include "manager/clients/api/metrics/metric_names.h"
 #include "manager/clients/api/metrics/traffic_metrics.h"
+#include "manager/clients/api/metrics/usage_metrics.h"
 #include "manager/clients/rpc/cluster_view.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/rpc/traffic_fetch.h"
@@ -291,12 +292,18 @@ static int add_verdicts(struct api_call *call, const struct store *troubled, str
 static int ask_nodes(struct api_call *call, enum node_role role, struct metrics *m)
 {
 	struct traffic_metrics traffic = traffic_metrics_plan(m, &call->state);
-	struct traffic_reader reader = { .ask = traffic.ask, .on_row = traffic_metrics_add_row, .user = &traffic };
+	struct usage_metrics usage = { .metrics = m };
+	struct traffic_reader reader = { .ask = traffic.ask,
+		                             .on_row = traffic_metrics_add_row,
+		                             .user = &traffic,
+		                             .on_usage = usage_metrics_add_row,
+		                             .usage_user = &usage };
 	const struct nodes_request which = { .role = role, .traffic = traffic.ask };
 	TRY(traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err));
 	TRY(client_list_nodes(call->client, &which, &call->nodes, &call->err));
 	TRY(traffic_fetch_rest(call->client, &call->nodes, &reader, &call->err));
 	traffic_metrics_finish(&traffic, &call->failing);
+	usage_metrics_finish(&usage);
 	return 0;
 }
 
@@ -356,11 +363,17 @@ static int add_tenant(struct api_call *call, struct metrics *m, const char *tena
 {
 	TRY(api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS)));
 	struct traffic_metrics traffic = traffic_metrics_plan(m, &call->state);
-	struct traffic_reader reader = {
-		.ask = traffic.ask, .wants_snat_refusals = true, .on_row = add_row_of_tenant, .user = &traffic
-	};
+	struct usage_metrics usage = { .metrics = m, .tenant = tenant };
+	struct traffic_reader reader = { .ask = traffic.ask,
+		                             .wants_snat_refusals = true,
+		                             .on_row = add_row_of_tenant,
+		                             .user = &traffic,
+		                             .on_usage = usage_metrics_add_row,
+		                             .usage_user = &usage };
+	TRY(api_query_more(call, query_name(OBJECT_DIP, QUERY_TENANT, tenant, 0)));
 	TRY(traffic_fetch_rows(call->client, &call->state, &reader, &call->err));
 	traffic_metrics_finish(&traffic, &(struct traffic_findings){});
+	usage_metrics_finish(&usage);
 	add_vip_names(m, &call->state);
 	return 0;
 }

@@ -18,7 +18,7 @@ static const struct {
 	[OF_CLUSTER] = { "ananta_", nullptr },  [OF_MANAGER] = { "ananta_manager_", "manager" },
 	[OF_MUX] = { "ananta_mux_", "mux" },    [OF_HOST] = { "ananta_host_", "host" },
 	[OF_VIP] = { "ananta_vip_", "vip" },    [OF_DIP] = { "ananta_dip_", "dip" },
-	[OF_POOL] = { "ananta_pool_", "pool" },
+	[OF_POOL] = { "ananta_pool_", "pool" }, [OF_VM] = { "ananta_vm_", "vm" },
 };
 
 const char *metric_subject_label(enum metric_subject subject)

@@ -8,7 +8,7 @@
 #define METRIC_NAME_BYTES 128
 
 // What a metric is of. All but those of the cluster have a label that names it.
-enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, OF_POOL, METRIC_SUBJECTS };
+enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, OF_VM, OF_POOL, METRIC_SUBJECTS };
 
 // X(id, subject, name, other label, help): gauges, unless the name ends in _total. The label "le" marks a histogram.
 // clang-format off
@@ -25,6 +25,9 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 #define OWN_METRICS(X) \
 	X(CLUSTER_UP, OF_CLUSTER, "up", nullptr, "1 if a leader answered. Otherwise only the managers' own metrics are present.") \
 	X(CLUSTER_DIPS_OMITTED, OF_CLUSTER, "dips_omitted", nullptr, "Pairs of endpoint and backend that have no metrics, because they are beyond the limit.") \
+	X(CLUSTER_VMS_OMITTED, OF_CLUSTER, "vms_omitted", nullptr, "VMs that have no metrics, because they are beyond the limit.") \
+	X(VM_PACKETS, OF_VM, "packets_total", "direction", "Packets to the VM or server (in) and from it (out), on any path. The zone is internet or site.") \
+	X(VM_BYTES, OF_VM, "bytes_total", "direction", "Bytes of those IP packets. The counts outlast restarts.") \
 	X(DIP_CONNECTIONS, OF_DIP, "connections_total", nullptr, "Connections or flows begun.") \
 	X(DIP_OUTCOMES, OF_DIP, "outcomes_total", "outcome", "Connections that were completed, refused, unanswered, incomplete, denied or limited.") \
 	X(DIP_SNAT_REFUSED, OF_DIP, "snat_refused_total", nullptr, "Outbound connections that found no port in any VIP of the DIP.") \

@@ -23,7 +23,7 @@ static void add(struct series *s, enum own_metric metric, const char *label, uin
 
 struct traffic_metrics traffic_metrics_plan(struct metrics *m, const struct store *state)
 {
-	struct traffic_metrics t = { .metrics = m, .state = state, .ask.page = 1 };
+	struct traffic_metrics t = { .metrics = m, .state = state, .ask = { .page = 1, .wants_usage = true } };
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		uint32_t n = vip->n_snat_dips + vip_config_has_vm(vip);

@@ -57,6 +57,20 @@ static const struct operation operations[] = {
 	  .result = "{items: [TenantTraffic], next: string|null, hosts_missing: integer, sampled_ms: integer}",
 	  .is_shared = true,
 	  .run = tenants_sum_traffic },
+	{ .name = "tenant.usage",
+	  .method = "GET",
+	  .path = "/v1/usage",
+	  .summary = "Sum the traffic by which tenants are billed",
+	  .text = "The period has whole days in UTC, and is this month by default. Deleted VMs and tenants are included.",
+	  .arguments = ARGUMENTS(ARG("tenant", ARG_TEXT, IN_QUERY, "Only this tenant."),
+	                         ARG("month", ARG_TEXT, IN_QUERY, "A month like 2026-11, `this` or `last`."),
+	                         ARG("since", ARG_TEXT, IN_QUERY, "The first day, like 2026-11-24."),
+	                         ARG("until", ARG_TEXT, IN_QUERY, "The last day. With `since`, the default is today."),
+	                         ARG("vms", ARG_FLAG, IN_QUERY, "Return an item for each NIC of a VM, and each server.")),
+	  .result = "{items: [Usage], first_day: string, last_day: string, hosts_missing: integer, warnings: [string], "
+	            "complete: boolean (False if a host is missing, or if the managers' files lack a part of the period.)}",
+	  .is_shared = true,
+	  .run = tenants_sum_usage },
 	{ 0 },
 };
 
@@ -68,6 +82,11 @@ static const struct shape shapes[] = {
 	  "vips: integer, endpoints: integer, ports: integer, groups: integer, bytes: integer, history_bytes: "
 	  "integer|null, events: integer|null, connections: integer|null, requests: integer|null, delayed: integer|null}",
 	  "A tenant's quotas, and what it uses of the site and of the leader." },
+	{ "Usage",
+	  "{tenant: string, vm?: string, address?: string, internet_packets_in: integer, internet_bytes_in: integer, "
+	  "internet_packets_out: integer, internet_bytes_out: integer, site_packets_in: integer, site_bytes_in: integer, "
+	  "site_packets_out: integer, site_bytes_out: integer}",
+	  "The packets and IP bytes that a tenant or a VM has received (in) and sent (out)." },
 	{ "TenantTraffic", "{tenant: string, failed: integer, ...VipVolume}", "The traffic of a tenant's VIPs." },
 	{ 0 },
 };

@@ -1,6 +1,7 @@
 // anantactl grant ..., tenant ...: what certificates may do, and how much tenants may have.
 #include <string.h>
 
+#include "manager/clients/cli/access/tenant_traffic.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/cli/shell/shared_rows.h"
 
@@ -53,10 +54,15 @@ const struct command grant_commands[] = {
 	  .operation = "tenant.list",
 	  .columns = "TENANT <VIPS <MAX-VIPS <ENDPOINTS <MAX-ENDPOINTS <PORTS <MAX-PORTS <GROUPS <MAX-GROUPS <BYTES "
 	             "<MAX-MB ?<MAX-NETWORKS ?<MAX-ADDRESSES ?EXEMPT <HISTORY-BYTES <EVENTS <REQUESTS <DELAYED" },
-	{ "tenant", "traffic", READS, TOPIC_ACCESS, "show the connections, packets and bytes of each tenant's VIPs",
-	  "tenant traffic shop", .operation = "tenant.traffic",
-	  .columns = "TENANT <CONNECTIONS=begun <FAILED <OPEN <PACKETS-IN <PACKETS-OUT <BYTES-IN <BYTES-OUT",
-	  OPERANDS(OPTIONAL_OPERAND("NAME", VALUE_TEXT, .argument = "tenant")) },
+	{ "tenant", "traffic", READS, TOPIC_ACCESS, 
+	  "show each tenant's traffic for billing, and without options also the counters of its VIPs",
+	  "tenant traffic shop --month last --vms", .operation = "tenant.usage", .run = tenant_traffic_show,
+	  .has_private_addresses = true, OPERANDS(OPTIONAL_OPERAND("NAME", VALUE_TEXT, .argument = "tenant")),
+	  OPTIONS(OPTION("--month", "MONTH", VALUE_TEXT, "a month such as 2026-11, or \"last\". By default this one",
+	                 .words = "last|this"),
+	          OPTION("--since", "DAY", VALUE_TEXT, "the first day, such as 2026-11-24"),
+	          OPTION("--until", "DAY", VALUE_TEXT, "the last day. By default today"),
+	          FLAG("--vms", "show each VM and server")) },
 	{ "tenant", "close", CHANGES, TOPIC_ACCESS,
 	  "close a tenant's open VMs, so that they admit only that tenant and the ports that their VIPs publish",
 	  "tenant close shop", .operation = "tenant.close", OPERANDS(OPERAND("NAME", VALUE_NAME, .argument = "tenant")),

@@ -1,4 +1,4 @@
-// What a tenant has to build with: its quota, the pools that it may use, its networks, and its VMs and servers.
+// What a tenant has to build with: its quota, the pools that it may use, its networks, its VMs and servers, and their traffic.
 
 import { h } from "../base/dom.js";
 import { count, scaled } from "../base/format.js";
@@ -12,6 +12,7 @@ import { backendCard } from "./backends/list.js";
 import { link } from "./links.js";
 import { networkTable } from "./networks.js";
 import { poolTable } from "./pools.js";
+import { usageCard } from "./usage.js";
 
 /** @import {Shapes} from "../data/api.js" */
 
@@ -53,6 +54,7 @@ export function tenantView(name = session.caller?.tenants[0] ?? "") {
   const networks = new Poll("/v1/networks", () => ({ tenant: name, limit: 1000 }), { everyMs: EVERY_MS });
   // A tenant may also use the addresses of its grant's prefixes, which have no tenant. Its own list includes those.
   const backends = backendCard(isOwn ? undefined : name);
+  const traffic = usageCard(name);
   const others = (isOwn && session.caller?.tenants.filter((other) => other !== name)) || [];
   return () => [
     heading(`Tenant ${name}`, {
@@ -64,6 +66,7 @@ export function tenantView(name = session.caller?.tenants[0] ?? "") {
     }),
     loaded(usage, (tenant) => [
       quotas(tenant),
+      traffic(),
       card("Pools", null, loaded(pools, ({ items }) => poolsOf(items, name))),
       Boolean(networks.data?.items.length) && card("Networks", null, networkTable(networks.data?.items ?? [], false)),
       h("h2", {}, "VMs and servers"),

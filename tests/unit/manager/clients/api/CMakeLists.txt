@@ -3,6 +3,7 @@ ananta_test(manager-kernel-share PURE SOURCES facts/test_kernel_share.c DEPENDS 
 ananta_test(manager-announcing PURE SOURCES facts/test_announcing.c DEPENDS manager_cli test_vips)
 ananta_test(manager-findings PURE SOURCES status/test_findings.c DEPENDS test_objects test_vips manager_cli)
 ananta_test(manager-metrics PURE SOURCES metrics/test_metrics.c DEPENDS manager_cli)
+ananta_test(api-usage PURE SOURCES tenants/test_usage.c DEPENDS manager_api)
 ananta_test(manager-metric-names PURE SOURCES metrics/test_metric_names.c DEPENDS manager_cli)
 target_compile_definitions(test-manager-metric-names PRIVATE METRICS_PAGE="${PROJECT_SOURCE_DIR}/docs/reference/metrics.md")
 ananta_test(api-access-rules PURE SOURCES access/test_access_rules.c DEPENDS test_objects wire)

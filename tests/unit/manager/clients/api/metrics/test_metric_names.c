@@ -17,6 +17,8 @@ static void print_row(FILE *out, enum metric_subject subject, const char *name, 
                       const char *help)
 {
 	const char *of = subject == OF_DIP ? "vip, tenant, endpoint, dip, host" : metric_subject_label(subject);
+	if (subject == OF_VM)
+		of = "tenant, vm, address, host, zone";
 	if (strcmp(name, "ananta_vip_info") == 0)
 		of = "vip, tenant";
 	if (label != NULL && strcmp(label, "le") == 0)
@@ -61,6 +63,8 @@ static void print_page(FILE *out)
 	print_own(out, OF_VIP);
 	fprintf(out, "\n## DIPs\n\n%s", head);
 	print_own(out, OF_DIP);
+	fprintf(out, "\n## VMs\n\n%s", head);
+	print_own(out, OF_VM);
 	fprintf(out, "\n## Pools\n\n%s", head);
 	print_own(out, OF_POOL);
 	fprintf(out, "\n## Muxes\n\n%s", head);
