@@ -69,7 +69,7 @@ static __always_inline bool goes_by_port_entry(struct flow_info *info, enum cach
 }
 
 static __always_inline void carry_steady(struct __sk_buff *skb, const bool is_ip6, const struct flow_info *info,
-                                         const struct flow *f, const uint64_t *addr, __u32 ports, const bool is_reply)
+                                         const struct flow *f, const struct cache_entry *e, __u32 ports, const bool is_reply)
 {
 	struct packet p = { .addrs = { info->key.src[0], info->key.src[1], info->key.dst[0], info->key.dst[1] },
 		                .is_ip6 = is_ip6,
@@ -77,8 +77,9 @@ static __always_inline void carry_steady(struct __sk_buff *skb, const bool is_ip
 		                .l4_off = ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES),
 		                .l4 = { .src_port = (__be16)info->key.ports, .dst_port = info->key.ports >> 16 } };
 	note_carried(skb, info, f, is_reply, 0, false);
+	count_usage(skb, e, info, is_reply ? USAGE_OUT : USAGE_IN);
 	renew_hold(f);
-	translate_by(skb, &p, addr, ports, is_reply);
+	translate_by(skb, &p, is_reply ? e->key.dst : e->addr, ports, is_reply);
 }
 
 // Translates a steady segment that a mux has forwarded by MAC address. Returns false if the frame is none.
@@ -101,8 +102,7 @@ static __always_inline FLATTEN bool take_steady(struct __sk_buff *skb, const boo
 		return false;
 	if (f.record->permit != cache_permit(place, e->version))
 		return false;
-	count_usage(skb, e, &info, USAGE_IN);
-	carry_steady(skb, is_ip6, &info, &f, e->addr, e->ports | (__be16)info.key.ports, false);
+	carry_steady(skb, is_ip6, &info, &f, e, e->ports | (__be16)info.key.ports, false);
 	return true;
 }
 
@@ -142,8 +142,7 @@ static __always_inline FLATTEN enum steady_reply send_steady(struct __sk_buff *s
 	const struct cache_entry *e = f.record->permit != 0 ? find_entry_of_permit(f.record->permit) : nullptr;
 	if (e == nullptr || e->link != 0 || !fits(skb, &info, e->reply_mtu) || !goes_by_port_entry(&info, CACHE_REPLY))
 		return NOT_STEADY;
-	count_usage(skb, e, &info, USAGE_OUT);
-	carry_steady(skb, is_ip6, &info, &f, e->key.dst, join_ports(e->key.ports >> 16, client_port), true);
+	carry_steady(skb, is_ip6, &info, &f, e, join_ports(e->key.ports >> 16, client_port), true);
 	return STEADY_CARRIED;
 }
 
