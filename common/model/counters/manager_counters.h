@@ -129,6 +129,8 @@
 	X(usage_reports_refused, COUNTER, "Reports of usage that agents must repeat, because the queue or the disk was full.") \
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_span_us, GAUGE, "How long the audit record lasts once it has filled audit.max_mb. 0 while it has room.") \
+	X(archive_lines, COUNTER, "Events and changes of ports' holders that were written to the archive.") \
+	X(archive_lost, COUNTER, "Events and changes of ports' holders that could not be written to the archive.") \
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
 	X(muxes_unguarded, GAUGE, "Always 0, since agents guard the link-local sources of every mux.") \
