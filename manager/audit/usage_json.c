@@ -18,9 +18,9 @@ json_t *usage_json_put_counts(json_t *object, const struct usage_counts *counts)
 json_t *usage_json_make(const struct usage_row *row)
 {
 	const struct usage_subject *s = &row->subject;
-	json_t *line = json_pack("{s:s, s:s+, s:s, s:s, s:I, s:s, s:s, s:s, s:s}", "time", UTC_TEXT(row->since_ms), "who",
-	                         "agent/", row->host, "what", "usage", "host", row->host, "id", (json_int_t)row->id,
-	                         "until", UTC_TEXT(row->until_ms), "tenant", s->tenant, "vm", s->vm, "address", s->address);
+	json_t *line = json_pack("{s:s, s:s, s:I, s:s, s:s, s:s, s:s, s:s}", "what", "usage", "host", row->host, "id",
+	                         (json_int_t)row->id, "since", UTC_TEXT(row->since_ms), "until", UTC_TEXT(row->until_ms),
+	                         "tenant", s->tenant, "vm", s->vm, "address", s->address);
 	return line != nullptr ? usage_json_put_counts(line, &row->counts) : nullptr;
 }
 
@@ -42,7 +42,7 @@ bool usage_json_read(const json_t *line, struct usage_row *ret_row)
 	struct usage_row row = {};
 	struct usage_subject *s = &row.subject;
 	char time[UTC_TEXT_BYTES];
-	if (!read_text(line, "time", time, sizeof time) || utc_parse(time, &row.since_ms, nullptr) != 0)
+	if (!read_text(line, "since", time, sizeof time) || utc_parse(time, &row.since_ms, nullptr) != 0)
 		return false;
 	if (!read_number(line, "id", &row.id) || !read_text(line, "host", row.host, sizeof row.host))
 		return false;

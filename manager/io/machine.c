@@ -286,6 +286,8 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 		bool is_new = result.is_changed || result.leases_changed || result.outcomes.n > 0;
 		*ret_version = machine_result(result.version, result.is_changed || result.leases_changed);
 		tell_authored(m, &done);
+		if (command.usage.n > 0 && m->on_usage != nullptr)
+			m->on_usage(&command, entry->index, m->user);
 		if (is_new && m->on_applied != NULL)
 			m->on_applied(&command.changes, &result, m->user);
 	}

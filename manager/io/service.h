@@ -122,6 +122,7 @@ struct server {
 	struct overload_service *overload;
 	struct trouble_events *troubles;
 	struct traffic_service *traffic;
+	struct usage_service *usage;
 	struct restoring *restoring;
 	struct streams *streams;
 	struct question_service *questions;

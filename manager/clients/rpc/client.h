@@ -34,6 +34,9 @@ void client_set_reading(struct client *c, bool is_for_reading); // for further r
 // Lets further requests reach a site that is too old, in order to finalize it or to back it up.
 void client_accept_old_site(struct client *c);
 
+// Returns the highest schema that a reply has named for the site, or 0 before the first reply.
+uint32_t client_site_schema(const struct client *c);
+
 // Returns ERR_VERSION, with both ways to upgrade a site that is at this schema.
 int client_refuse_old_site(struct error *err, uint32_t schema);
 

@@ -50,6 +50,7 @@
 #include "manager/io/health/traffic_service.h"
 #include "manager/io/services/source_service.h"
 #include "manager/io/services/trouble_events.h"
+#include "manager/io/services/usage_service.h"
 #include "manager/io/services/vip_moves.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/admission.h"
@@ -95,6 +96,7 @@ const struct service *const services[] = {
 	&overload_service_hooks,
 	&trouble_events_hooks,
 	&traffic_service_hooks,
+	&usage_service_hooks,
 	&commands_hooks,
 	&backup_service_hooks,
 	&streams_hooks,

@@ -67,8 +67,8 @@ static const struct operation operations[] = {
 	                         ARG("since", ARG_TEXT, IN_QUERY, "The first day, like 2026-11-24."),
 	                         ARG("until", ARG_TEXT, IN_QUERY, "The last day. With `since`, the default is today."),
 	                         ARG("vms", ARG_FLAG, IN_QUERY, "Return an item for each NIC of a VM, and each server.")),
-	  .result = "{items: [Usage], first_day: string, last_day: string, hosts_missing: integer, warnings: [string], "
-	            "complete: boolean (False if a host is missing, or if the managers' files lack a part of the period.)}",
+	  .result = "{items: [Usage], first_day: string, last_day: string, hosts_missing: integer, "
+	            "warnings: [string] (The managers' files lack a part of the period.)}",
 	  .is_shared = true,
 	  .run = tenants_sum_usage },
 	{ 0 },

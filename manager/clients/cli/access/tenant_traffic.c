@@ -58,7 +58,7 @@ static enum status report_gaps(const json_t *result)
 		cli_complain("warning: %s", json_string_value(json_array_get(warnings, i)));
 	if (n_missing > 0)
 		cli_complain("warning: the counts of %u host%s are missing", n_missing, n_missing == 1 ? "" : "s");
-	return n_missing == 0 && json_is_true(json_object_get(result, "complete")) ? STATUS_DONE : STATUS_UNREACHABLE;
+	return n_missing == 0 && json_array_size(warnings) == 0 ? STATUS_DONE : STATUS_UNREACHABLE;
 }
 
 // The counters of the VIPs know no periods and no VMs, so any option leaves them out.

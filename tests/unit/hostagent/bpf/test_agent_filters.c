@@ -158,6 +158,14 @@ static void offer_inbound(struct agent_fixture *f, struct test_frame frame)
 		offer((struct way){ f, port, false }, frame);
 }
 
+static uint64_t count_used_packets(const struct usage_maps *maps)
+{
+	struct usage_counts sum = {};
+	for (uint32_t i = 0; i < maps->n_lanes * USAGE_PORTS; i++)
+		usage_counts_add(&sum, &maps->counts[i]);
+	return sum.of[USAGE_INTERNET][USAGE_IN].packets + sum.of[USAGE_INTERNET][USAGE_OUT].packets;
+}
+
 static void finish(const char *what, unsigned least_flows)
 {
 	printf("%s: %u flows, %u frames carried, %u left to the agent\n", what, totals.n_flows, totals.n_carried,
@@ -166,6 +174,7 @@ static void finish(const char *what, unsigned least_flows)
 	       totals_of_vms.n_carried, totals_of_vms.n_left);
 	ck_assert_uint_ge(totals.n_flows, least_flows);
 	ck_assert_uint_ge(totals_of_vms.n_flows, least_flows);
+	ck_assert_uint_eq(count_used_packets(&of_vms.filter_set.usage), totals_of_vms.n_carried);
 	unload();
 }
 

@@ -175,7 +175,8 @@ static const struct {
 	{ "ctl status", 5, 0 }, // the mux is down
 	{ "ctl vip show " VIP " -o json", 0, 0 },
 	{ "ctl vip show " VIP, 0, 5 },
-	{ "ctl tenant traffic tenant00000", 0, 5 },
+	{ "ctl tenant traffic tenant00000", 0, 10 }, // for the usage, and for the counters of the VIPs
+	{ "ctl tenant traffic tenant00000 --month last --vms", 0, 5 },
 	{ "ctl snat show " VIP, 0, 5 },
 	{ "ctl snat list --dip " DIP " >/dev/null", 0, 0 },
 	{ "ctl dip show " DIP, 0, 1 },
@@ -335,8 +336,8 @@ START_TEST(counts_and_findings_reach_the_views_and_no_other_tenant)
 	(void)text_format(path, sizeof path, "%s/tenant", cluster.dir);
 	test_pki_write(path, "tenant/tenant00002");
 	CHECK_RUN("touch $DIR/traffic $DIR/full; ctl tenant traffic | tr -s ' '; rm $DIR/full", 0,
-	          "tenant00000 5 0 0 0 0 0 5497558138880\n");
-	ck_assert_uint_eq(counter("nodes_asked"), SMALL + TRAFFIC_PAGES_MAX - 1);
+	          "tenant00000 5 0 0 0 0 0 5497558138880 0 0 0 0\n");
+	ck_assert_uint_eq(counter("nodes_asked"), 2 * SMALL + TRAFFIC_PAGES_MAX - 1);
 	ck_assert_uint_eq(counter("failure_reports"), 0);
 	CHECK_RUN("ctl grant set tenant/tenant00002 && touch $DIR/failing", 0, "");
 	WAIT_UNTIL(ctl_run("ctl events | grep clients-failing") == 0);
