@@ -12,6 +12,7 @@
 #include "common/model/value_text.h"
 #include "common/tls/trusted_time.h"
 #include "manager/audit/audit_files.h"
+#include "manager/audit/usage_json.h"
 
 #define CHECKPOINT "archive-checkpoint"
 #define NOTE_START ",\"what\":\"archive-"
@@ -42,6 +43,7 @@ struct job {
 	uint32_t keep_s;
 	uint32_t n;
 	void *items; // events, uses of ports, or the ids of the shares to read
+	void (*on_written)(bool is_written, void *user);
 	audit_page_fn on_page;
 	void *user;
 	struct audit_page page;
@@ -146,6 +148,31 @@ static char *format_use(const struct job *j, const struct port_use *use, struct 
 	return finish_line(begin_line(j, p.time_ms), fields);
 }
 
+static char *format_usage(const struct job *j, const struct usage_row *row, struct place p)
+{
+	json_t *line = begin_line(j, p.time_ms);
+	json_object_update_new(line, json_pack("{s:I, s:I}", "seq", (json_int_t)p.number, "part", (json_int_t)p.part));
+	return finish_line(line, usage_json_make(row));
+}
+
+static char *format_item(const struct job *j, uint32_t i, struct place p)
+{
+	if (j->kind == AUDIT_EVENT_LOG)
+		return format_event(j, (struct archived_event *)j->items + i);
+	if (j->kind == AUDIT_PORT_LOG)
+		return format_use(j, (struct port_use *)j->items + i, p);
+	return format_usage(j, (struct usage_row *)j->items + i, p);
+}
+
+static const char *tenant_of_item(const struct job *j, uint32_t i)
+{
+	if (j->kind == AUDIT_EVENT_LOG)
+		return ((struct archived_event *)j->items)[i].event.tenant;
+	if (j->kind == AUDIT_PORT_LOG)
+		return ((struct port_use *)j->items)[i].holder.tenant;
+	return ((struct usage_row *)j->items)[i].subject.tenant;
+}
+
 // ---- the thread: what is missing ----
 
 static bool write_note(struct job *j, struct series_share *share, const char *what, struct time_span span)
@@ -211,7 +238,8 @@ static void write_chunk(struct job *j, struct chunk *c)
 		counts->n_archived += c->n_lines;
 	} else {
 		counts->n_not_archived += c->n_lines;
-		widen(&j->log->gap, c->times);
+		if (j->on_written == nullptr)
+			widen(&j->log->gap, c->times);
 	}
 	if (audit_export_lines(&j->files->export, c->bytes, c->n_bytes, &j->task.err) != 0)
 		counts->n_not_exported += c->n_lines;
@@ -231,19 +259,18 @@ static void write_item(struct job *j, uint32_t i, struct chunk *c)
 {
 	char name[AUDIT_SHARE_BYTES];
 	const struct archived_event *e = j->kind == AUDIT_EVENT_LOG ? (struct archived_event *)j->items + i : nullptr;
-	const struct port_use *use = e == nullptr ? (struct port_use *)j->items + i : nullptr;
 	const struct place p = e != nullptr ? (struct place){ e->event.time_ms, e->event.seq, 0 }
 	                                    : (struct place){ j->span.until_ms, j->number, i };
 	const struct time_span time = { p.time_ms - MIN(p.time_ms, 1), p.time_ms };
-	if (p.time_ms / 1000 + (e != nullptr ? j->set->max_age_s : j->keep_s) < trusted_time_s()) { // an old entry
+	if (p.time_ms / 1000 + (j->kind != AUDIT_PORT_LOG ? j->set->max_age_s : j->keep_s) <
+	    trusted_time_s()) { // an old entry
 		j->log->expired_ms = MAX(j->log->expired_ms, p.time_ms);
 		return;
 	}
-	struct series_share *share =
-		series_set_share(j->set, format_share(j->kind, e != nullptr ? e->event.tenant : use->holder.tenant, name));
+	struct series_share *share = series_set_share(j->set, format_share(j->kind, tenant_of_item(j, i), name));
 	if (share != nullptr && was_written(share, p))
 		return;
-	SCOPED_PTR(free) char *line = e != nullptr ? format_event(j, e) : format_use(j, use, p);
+	SCOPED_PTR(free) char *line = format_item(j, i, p);
 	if (share == nullptr || line == nullptr) {
 		j->task.counts.n_not_archived++;
 		widen(&j->log->gap, time);
@@ -371,6 +398,8 @@ static void run_job(struct audit_task *task, struct audit_files *files)
 static void on_done(struct audit_task *task)
 {
 	struct job *j = (struct job *)task;
+	if (j->on_written != nullptr)
+		j->on_written(j->files != nullptr && task->counts.n_not_archived == 0, j->user);
 	if (j->on_page != nullptr)
 		j->on_page(j->page.lines != nullptr ? &j->page : nullptr, j->user);
 	memory_free(j->page.lines);
@@ -395,14 +424,15 @@ static bool submit_job(struct archive *a, struct job job)
 	return true;
 }
 
-static void submit_writing(struct archive *a, struct job job, struct time_span times)
+static bool submit_writing(struct archive *a, struct job job, struct time_span times)
 {
 	if (job.items == nullptr || atomic_load_explicit(&a->n_waiting, memory_order_relaxed) >= ARCHIVE_WAITING_MAX)
 		memory_free(job.items);
 	else if (submit_job(a, job))
-		return;
+		return true;
 	audit_count_not_archived(a->audit, job.n);
 	archive_add_gap(a, job.kind, (struct time_span){ times.since_ms - MIN(times.since_ms, 1), times.until_ms });
+	return false;
 }
 
 void archive_add_events(struct archive *a, struct archived_event *events, uint32_t n)
@@ -428,6 +458,20 @@ void archive_add_ports(struct archive *a, const struct port_use_list *uses, uint
 	submit_writing(a, job, (struct time_span){ time_ms, time_ms });
 }
 
+bool archive_add_usage(struct archive *a, const struct archived_usage *usage)
+{
+	const struct usage_rows *rows = usage->rows;
+	const struct job job = { .kind = AUDIT_USAGE_LOG,
+		                     .run = run_writing,
+		                     .span.until_ms = usage->time_ms,
+		                     .number = usage->entry,
+		                     .n = rows->n,
+		                     .items = memory_copy(rows->items, rows->n * sizeof *rows->items),
+		                     .on_written = usage->on_written,
+		                     .user = usage->user };
+	return submit_writing(a, job, (struct time_span){ usage->time_ms, usage->time_ms });
+}
+
 void archive_add_gap(struct archive *a, enum audit_series_kind kind, struct time_span gap)
 {
 	widen(&a->gaps[kind], gap);
@@ -443,12 +487,14 @@ void archive_checkpoint(struct archive *a, uint64_t time_ms)
 {
 	submit_job(a, (struct job){ .kind = AUDIT_EVENT_LOG, .run = run_checkpoint, .span.until_ms = time_ms });
 	submit_job(a, (struct job){ .kind = AUDIT_PORT_LOG, .run = run_checkpoint, .span.until_ms = time_ms });
+	submit_job(a, (struct job){ .kind = AUDIT_USAGE_LOG, .run = run_checkpoint, .span.until_ms = time_ms });
 }
 
 void archive_prune(struct archive *a, uint32_t keep_ports_s)
 {
 	submit_job(a, (struct job){ .kind = AUDIT_EVENT_LOG, .run = run_pruning });
 	submit_job(a, (struct job){ .kind = AUDIT_PORT_LOG, .run = run_pruning, .keep_s = keep_ports_s });
+	submit_job(a, (struct job){ .kind = AUDIT_USAGE_LOG, .run = run_pruning });
 }
 
 int archive_read(struct archive *a, const struct audit_page *request, const struct grant *grant, audit_page_fn on_page,
@@ -457,7 +503,14 @@ int archive_read(struct archive *a, const struct audit_page *request, const stru
 	char name[AUDIT_SHARE_BYTES];
 	struct job job = { .kind = request->kind, .run = run_reading, .on_page = on_page, .user = user, .page = *request };
 	job.page.lines = nullptr;
-	if (grant != nullptr && !grant_has_tenant(grant, GRANT_ALL_TENANTS)) {
+	if (job.kind == AUDIT_USAGE_LOG && request->text[0] != '\0') { // the text names the only tenant that is wanted
+		const bool may_read = grant == nullptr || grant_has_tenant(grant, request->text);
+		const uint32_t ids[] = { 0, series_share_id(format_share(job.kind, request->text, name)) };
+		job.n = may_read ? 2 : 1;
+		job.items = memory_copy(ids, sizeof ids);
+		if (job.items == nullptr)
+			return ERR_NO_MEMORY;
+	} else if (grant != nullptr && !grant_has_tenant(grant, GRANT_ALL_TENANTS)) {
 		uint32_t *ids = memory_array(grant->n_tenants + 1, sizeof *ids); // the last one is the main series
 		if (ids == nullptr)
 			return ERR_NO_MEMORY;

@@ -1,4 +1,4 @@
-// A manager's archive of events and of the holders of outbound ports, in the files of its audit record.
+// A manager's archive of events, of the holders of outbound ports and of usage, in the files of its audit record.
 //
 // Every manager writes these lines as it applies the Raft log, into a share for each tenant. A line has a number and a
 // part, by which a replay of the log is recognised. The archive also says what it lacks, in lines of its own:
@@ -39,6 +39,19 @@ void archive_add_events(struct archive *a, struct archived_event *events, uint32
 // Archives a copy of one command's uses for `keep_s` seconds. `number` rises from command to command.
 void archive_add_ports(struct archive *a, const struct port_use_list *uses, uint64_t time_ms, uint64_t number,
                        uint32_t keep_s);
+
+// The rows of usage in one entry of the Raft log.
+struct archived_usage {
+	const struct usage_rows *rows;
+	uint64_t time_ms;
+	uint64_t entry;
+	// May be NULL. With this function, a failure leaves no gap, since the caller has the rows sent again.
+	void (*on_written)(bool is_written, void *user);
+	void *user;
+};
+
+// Archives a copy of the rows. Returns false if they have become a gap instead, and on_written is then not called.
+bool archive_add_usage(struct archive *a, const struct archived_usage *usage);
 
 // Notes that the lines of this kind are missing for a time.
 void archive_add_gap(struct archive *a, enum audit_series_kind kind, struct time_span gap);

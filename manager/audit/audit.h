@@ -22,8 +22,9 @@
 enum audit_series_kind {
 	AUDIT_RECORD, // changes, and readings of secrets by operators
 	AUDIT_ACCESS, // refusals, and the keys that muxes and agents get when they subscribe
-	AUDIT_EVENT_LOG, // this and the next one are the archive (archive.h). Their numbers go over the wire
+	AUDIT_EVENT_LOG, // this and the rest are the archive (archive.h). Their numbers go over the wire
 	AUDIT_PORT_LOG,
+	AUDIT_USAGE_LOG,
 	AUDIT_SERIES,
 };
 

@@ -8,6 +8,7 @@
 #include "common/io/os/utc.h"
 
 #define PORTS_MAX_AGE_S (366 * 86400ull) // the most that snat.log_s allows, which holds until the setting is known
+#define USAGE_KEPT_S (400 * 86400ull) // a month can be compared with that of the year before
 #define WHO_START "\",\"who\":\""
 
 static const struct {
@@ -15,10 +16,9 @@ static const struct {
 	uint32_t n_quarters; // its room, in quarters of max_mb or archive_mb
 	bool is_archive;
 } kinds[AUDIT_SERIES] = {
-	[AUDIT_RECORD] = { "record", 3, false },
-	[AUDIT_ACCESS] = { "access", 1, false },
-	[AUDIT_EVENT_LOG] = { "events", 1, true },
-	[AUDIT_PORT_LOG] = { "ports", 3, true },
+	[AUDIT_RECORD] = { "record", 3, false },   [AUDIT_ACCESS] = { "access", 1, false },
+	[AUDIT_EVENT_LOG] = { "events", 1, true }, [AUDIT_PORT_LOG] = { "ports", 3, true },
+	[AUDIT_USAGE_LOG] = { "usage", 16, true },
 };
 
 void audit_files_init(struct audit_files *f, const struct audit_config *config, const char *data_dir)
@@ -34,6 +34,8 @@ void audit_files_init(struct audit_files *f, const struct audit_config *config, 
 			                                 .max_bytes = kinds[kind].n_quarters *
 			                                              (kinds[kind].is_archive ? archive_quarter : quarter),
 			                                 .max_age_s = kind == AUDIT_PORT_LOG ? PORTS_MAX_AGE_S : max_age_s };
+	if (max_age_s < USAGE_KEPT_S)
+		f->sets[AUDIT_USAGE_LOG].max_age_s = USAGE_KEPT_S;
 }
 
 void audit_files_fini(struct audit_files *f)

@@ -71,6 +71,7 @@ struct machine {
 	// A command was carried out: objects or leases changed, or operations have outcomes.
 	void (*on_applied)(const struct change_list *changes, const struct apply_result *result, void *user);
 	void (*on_authored)(const struct authored_command *done, void *user);
+	void (*on_usage)(const struct state_command *command, uint64_t entry, void *user); // it has rows. May be NULL
 	void (*on_adopted)(const struct lineage *former, void *user); // a backup has become the state. May be NULL
 	void (*on_restored)(void *user); // everything may have changed
 	void *user;

@@ -419,6 +419,11 @@ static int exchange_preferring_leader(struct client *c, const struct message *m,
 	return exchange_messages(c, m, answer, timeout_ms, err);
 }
 
+uint32_t client_site_schema(const struct client *c)
+{
+	return c->schema;
+}
+
 int client_refuse_old_site(struct error *err, uint32_t schema)
 {
 	return error_set(err, ERR_VERSION,

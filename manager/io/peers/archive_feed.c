@@ -94,6 +94,7 @@ void archive_feed_on_restored(struct archive_feed *f, const struct cluster_state
 	if (!add_events(f, state, nullptr))
 		note(f->archive, AUDIT_EVENT_LOG, missed);
 	note(f->archive, AUDIT_PORT_LOG, missed);
+	note(f->archive, AUDIT_USAGE_LOG, missed);
 	f->time_ms = missed.until_ms;
 }
 

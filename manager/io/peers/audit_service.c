@@ -191,6 +191,11 @@ void audit_service_on_restored(struct server *s)
 	archive_feed_on_restored(&s->audit->feed, &s->machine.state);
 }
 
+struct archive *audit_service_archive(const struct server *s)
+{
+	return s->audit->feed.archive;
+}
+
 void audit_service_checkpoint(struct server *s)
 {
 	archive_checkpoint(s->audit->feed.archive, s->audit->feed.time_ms);

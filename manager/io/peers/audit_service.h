@@ -10,6 +10,7 @@ void audit_service_on_command(const struct authored_command *done, void *user);
 void audit_service_on_entry(struct server *s, const struct apply_result *result);
 // Tells the archive that a snapshot or a backup has replaced the state.
 void audit_service_on_restored(struct server *s);
+struct archive *audit_service_archive(const struct server *s);
 // Notes that the archive is complete up to the present state.
 void audit_service_checkpoint(struct server *s);
 // Adds one line with the present time to a series of the audit record.

@@ -37,6 +37,7 @@
 #include "manager/io/queries/state_query.h"
 #include "manager/io/health/traffic_service.h"
 #include "manager/io/queries/versions_query.h"
+#include "manager/io/services/usage_service.h"
 #include "manager/io/services/vip_moves.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/issuer_service.h"
@@ -228,6 +229,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                            .take_of_node = traffic_service_on_sample },
 		[MESSAGE_OWNER_REPORTS] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
 		                            .take_of_node = history_watch_on_reports },
+		[MESSAGE_USAGE_REPORT] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
+		                           .take_of_node = usage_service_on_report },
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_explain_reply },
 		// The leader answers without a read barrier: the answer comes from muxes and agents, not from the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .take = on_explain_request },

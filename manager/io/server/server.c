@@ -14,6 +14,7 @@
 #include "manager/io/lineage/rollback_service.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
+#include "manager/io/services/usage_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/read_barriers.h"
@@ -300,6 +301,7 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	s->machine.on_adopted = lineage_service_on_adopted;
 	s->machine.on_restored = on_restored;
 	s->machine.on_authored = on_authored;
+	s->machine.on_usage = usage_service_on_entry;
 	s->machine.user = s;
 	s->credentials = credentials_ref(start->credentials);
 	s->max_conns = start->max_conns != 0 ? start->max_conns : SERVER_CONNS_MAX;
