@@ -4,6 +4,8 @@ import collections
 import glob
 import json
 import os
+import pathlib
+import shutil
 import socket
 import struct
 import unittest
@@ -79,14 +81,19 @@ class BillingTest(unittest.TestCase):
         self.wait_serving(host)
 
     def wait_serving(self, host):
-        def serves():
-            shown = self.lab.ask("host", "show", host)
-            return shown["dips"] and all(row["state"] == "ready" for row in shown["dips"])
-        eventually(serves, f"{host} serves again")
+        eventually(self.lab.is_well, f"{host} serves again")
+
+    def tenants_seen_by(self, tenant, *asked):
+        authority = f"{self.lab.directory}/authority"
+        tls = f"{authority}/tenant-{tenant}"
+        if not os.path.exists(tls):
+            self.lab.anantactl("grant", "set", f"tenant/{tenant}")
+            self.lab.anantactl("pki", "issue", f"tenant/{tenant}", "--authority", authority)
+        return [row["tenant"] for row in self.lab.ask("--tls", tls, "tenant", "traffic", *asked, "--since", "2d")]
 
     def stored_lines(self, manager):
-        files = glob.glob(f"{self.lab.directory}/{manager}/**/usage-*.jsonl", recursive=True)
-        return [json.loads(line) for path in files for line in open(path, encoding="utf-8").readlines()]
+        files = pathlib.Path(self.lab.directory, manager).glob("**/of-tenant-*/usage-*.jsonl")
+        return [json.loads(line) for path in files for line in path.read_text(encoding="utf-8").splitlines()]
 
     def assert_large_frames_count_as_their_packets(self, tenant, backend):
         before = self.bill(tenant)
@@ -144,6 +151,7 @@ class Vms(BillingTest):
         self.open("site", "vm1-2", dip6("vm1-2"), "vm1-1")()
         self.restart("host1")
         talk()
+        self.lab.wait_saved("host1")
         lab = lifecycle.Lab(self.lab.prefix)
         migration.Migration(lab, lab.node("vm1-1"), lab.node("host2")).run()
         talk()
@@ -159,6 +167,7 @@ class Vms(BillingTest):
         self.lab.anantactl("dip", "set", dip("vm2-2"), "--firewall", "open", "--wait")
         routed(payer="blog")
         self.assert_billed("shop", "blog")
+        self.assertEqual(self.tenants_seen_by("blog"), ["blog"])
 
         self.lab.anantactl("cluster", "transfer")
         for host in "host1", "host2":
@@ -171,8 +180,10 @@ class Vms(BillingTest):
                 self.lab.anantactl("host", "detach", host, "--dip", address)
             eventually(lambda host=host: self.lab.anantactl("host", "remove", host), f"{host} is removed")
         self.assert_billed("shop", "blog")
+        self.assertEqual(self.tenants_seen_by("shop"), ["shop"])
+        self.assertEqual(self.tenants_seen_by("shop", "blog"), [])
 
-    def test_a_full_disk_a_torn_file_and_a_power_cut_lose_no_closed_row(self):
+    def test_failing_writes_a_torn_file_and_a_power_cut_lose_no_closed_row(self):
         self.up(hosts=1)
         self.give("vm1-1", "shop")
         self.publish("vm1-1", "shop")
@@ -180,13 +191,13 @@ class Vms(BillingTest):
         with open(f"{self.lab.directory}/host1/agent.json", encoding="utf-8") as file:
             state_dir = json.load(file)["state_dir"]
         (audit,) = glob.glob(f"{self.lab.directory}/mgr1/**/audit", recursive=True)
-        blocked = f"{audit}/of-tenant-shop/usage-00000001.jsonl"
-        os.makedirs(os.path.dirname(blocked), exist_ok=True)
+        blocked = pathlib.Path(audit, "of-tenant-shop")
+        shutil.rmtree(blocked, ignore_errors=True)
+        blocked.touch()  # the manager can write no file of this tenant
         os.mkdir(f"{state_dir}/usage.new")  # the agent can now write only the copy on its disk
-        os.symlink("/dev/full", blocked)
         talk()
         self.restart("host1")
-        eventually(lambda: "usage-not-saved" in self.lab.anantactl("status", check=False).stdout, "status names the file")
+        eventually(lambda: f"cannot write {state_dir}/usage" in self.lab.anantactl("status", check=False).stdout, "status names the file")
         eventually(lambda: "ananta_manager_usage_reports_refused_total{manager=\"1\"} 0" not in self.lab.anantactl("metrics").stdout, "the row is refused")
         os.unlink(blocked)
         os.rmdir(f"{state_dir}/usage.new")
@@ -211,7 +222,7 @@ class Servers(BillingTest):
         talks = [self.open("shop", "server1", vip) for vip in VIPS]
         for talk in talks:
             talk()
-        self.restart("server1", program="agent")
+        self.restart("server1", program="ananta-agent")
         for talk in talks:
             talk()
         self.assert_billed("shop")
