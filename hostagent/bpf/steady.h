@@ -69,7 +69,8 @@ static __always_inline bool goes_by_port_entry(struct flow_info *info, enum cach
 }
 
 static __always_inline void carry_steady(struct __sk_buff *skb, const bool is_ip6, const struct flow_info *info,
-                                         const struct flow *f, const struct cache_entry *e, __u32 ports, const bool is_reply)
+                                         const struct flow *f, const struct cache_entry *e, __u32 ports,
+                                         const bool is_reply)
 {
 	struct packet p = { .addrs = { info->key.src[0], info->key.src[1], info->key.dst[0], info->key.dst[1] },
 		                .is_ip6 = is_ip6,

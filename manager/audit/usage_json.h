@@ -1,4 +1,4 @@
-// Rows of usage as lines of a manager's record, and their counts as JSON. docs/guides/billing.md describes the lines.
+// Rows of usage as lines of a manager's record, and their counts as JSON.
 #pragma once
 
 #include <jansson.h>

@@ -195,7 +195,7 @@ void usage_ledger_renumber(struct usage_ledger *l, uint16_t port, const struct u
 
 // ---- Pages ----
 
-// The open rows come first and the oldest rows last, so a row that closes or is stored between two pages hides no other.
+// The open rows come first and the oldest rows last, so a row that closes or is stored meanwhile hides no other.
 int usage_ledger_fill_page(const struct usage_ledger *l, uint32_t number, struct traffic_page *page)
 {
 	const uint64_t n_all = l->n_meters + l->closed.n;

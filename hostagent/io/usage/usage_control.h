@@ -31,7 +31,7 @@ struct usage_control_parts {
 NODISCARD int usage_control_create(const struct usage_control_parts *parts, struct usage_control **ret_control,
                                    struct error *err);
 
-// Closes all rows and sends them without waiting, since the host may never return. Call it before the link is destroyed.
+// Closes all rows and sends them without waiting, since the host may never return. The link must still exist.
 void usage_control_stop(struct usage_control *u);
 // Saves the ledger, and frees `u`, which may be NULL. Call it after the link is destroyed.
 void usage_control_destroy(struct usage_control *u);

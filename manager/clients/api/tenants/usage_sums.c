@@ -21,7 +21,7 @@ void usage_sums_fini(struct usage_sums *s)
 	memory_free(s->terms);
 }
 
-static int compare_terms(const void *left, const void *right)
+static int compare_subjects(const void *left, const void *right)
 {
 	const struct usage_term *a = left;
 	const struct usage_term *b = right;
@@ -37,10 +37,10 @@ static void merge_copies(struct usage_sums *s)
 {
 	uint32_t n = 0;
 	if (s->n > 0)
-		qsort(s->terms, s->n, sizeof *s->terms, compare_terms);
+		qsort(s->terms, s->n, sizeof *s->terms, compare_subjects);
 	for (uint32_t i = 0; i < s->n; i++) {
 		const struct usage_term *term = &s->terms[i];
-		if (n == 0 || compare_terms(&s->terms[n - 1], term) != 0)
+		if (n == 0 || compare_subjects(&s->terms[n - 1], term) != 0)
 			s->terms[n++] = *term;
 		else if (usage_counts_bytes(&term->counts) > usage_counts_bytes(&s->terms[n - 1].counts))
 			s->terms[n - 1] = *term;

@@ -30,7 +30,7 @@ function monthChoices() {
 /** @param {Shapes["Usage"][]} vms */
 function usageOf(vms) {
   if (!vms.length) return empty("pool", "No traffic in this month");
-  const largest = vms.toSorted((a, b) => b.internet_bytes_out - a.internet_bytes_out).slice(0, VMS_SHOWN);
+  const largest = [...vms].sort((a, b) => b.internet_bytes_out - a.internet_bytes_out).slice(0, VMS_SHOWN);
   return [
     tiles(FIGURES.map(([title, key]) => [title, scaled(vms.reduce((sum, vm) => sum + vm[key], 0), "B")])),
     table("Usage", largest, (vm) => `${vm.vm} ${vm.address}`, [

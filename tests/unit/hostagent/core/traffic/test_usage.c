@@ -93,14 +93,17 @@ START_TEST(a_port_counts_for_its_owner_or_else_for_the_only_tenant_of_its_vips)
 	const struct usage_subject member = subject_at(TELLER);
 	ck_assert_str_eq(member.tenant, "bank");
 	ck_assert_ptr_eq(strstr(member.address, "10.0.0.5%"), member.address);
-	fixture_change(&f, members_put_dip("10.1.1.77", MEMBERS_PORTS));
-	ck_assert(subject_at(MEMBERS_PORTS).tenant[0] == '\0');
+	fixture_fini(&f);
+	fixture_init(&f, 64);
+	fixture_change(&f, test_put_dip("10.1.1.77", "host1", "vm77"));
+	const uint16_t port = (uint16_t)agent_config_lookup_dip(f.config, test_ref4("10.1.1.77"));
+	ck_assert(subject_at(port).tenant[0] == '\0');
 	put_service("203.0.113.91", "blog");
-	ck_assert(strcmp(subject_at(MEMBERS_PORTS).tenant, "blog") == 0);
+	ck_assert(strcmp(subject_at(port).tenant, "blog") == 0);
 	put_service("203.0.113.92", "mail");
-	ck_assert(subject_at(MEMBERS_PORTS).tenant[0] == '\0');
+	ck_assert(subject_at(port).tenant[0] == '\0');
 	fixture_change(&f, test_put_policy("10.1.1.77", "shop", ""));
-	ck_assert(strcmp(subject_at(MEMBERS_PORTS).tenant, "shop") == 0);
+	ck_assert(strcmp(subject_at(port).tenant, "shop") == 0);
 	fixture_fini(&f);
 }
 END_TEST

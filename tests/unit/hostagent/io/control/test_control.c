@@ -299,8 +299,10 @@ static void start_control(void)
 
 static void tear_down(void)
 {
-	static const char *const handles[] = { "lock",     "config",          "config.damaged", "sock",
-		                                   "deferred", "boot-state-used", "tls/boot-state" };
+	static const char *const handles[] = {
+		"lock",  "config",         "config.damaged",      "sock", "deferred", "boot-state-used", "tls/boot-state",
+		"usage", "usage-counters", "tls/boot-state-usage"
+	};
 	char path[STATE_PATH_BYTES];
 	control_destroy(w.control);
 	conn_listener_destroy(w.manager);

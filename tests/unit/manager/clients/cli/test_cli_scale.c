@@ -337,7 +337,7 @@ START_TEST(counts_and_findings_reach_the_views_and_no_other_tenant)
 	test_pki_write(path, "tenant/tenant00002");
 	CHECK_RUN("touch $DIR/traffic $DIR/full; ctl tenant traffic | tr -s ' '; rm $DIR/full", 0,
 	          "tenant00000 5 0 0 0 0 0 5497558138880 0 0 0 0\n");
-	ck_assert_uint_eq(counter("nodes_asked"), 2 * SMALL + TRAFFIC_PAGES_MAX - 1);
+	ck_assert_uint_eq(counter("nodes_asked"), 2 * (SMALL + TRAFFIC_PAGES_MAX - 1));
 	ck_assert_uint_eq(counter("failure_reports"), 0);
 	CHECK_RUN("ctl grant set tenant/tenant00002 && touch $DIR/failing", 0, "");
 	WAIT_UNTIL(ctl_run("ctl events | grep clients-failing") == 0);
