@@ -126,7 +126,7 @@
 	X(issuer_renewal_days, GAUGE, "Days left when the issuer renews a certificate. 0 without an issuer.") \
 	X(issuer_replacing, GAUGE, "1 while the issuer is being replaced, and the old one is still accepted.") \
 	X(usage_rows, COUNTER, "Rows of usage that this manager has stored and acknowledged as the leader.") \
-	X(usage_reports_refused, COUNTER, "Reports of usage that agents must repeat, because the queue or the disk was full.") \
+	X(usage_reports_refused, COUNTER, "Usage reports that a full queue or disk has delayed.") \
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_span_us, GAUGE, "How long the audit record lasts once it has filled audit.max_mb. 0 while it has room.") \
 	X(archive_lines, COUNTER, "Events and changes of ports' holders that were written to the archive.") \

@@ -116,8 +116,8 @@ int data_plane_vm_events_fd(const struct data_plane *dp)
 
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
 {
-	strcpy(ret_values[0].name, "rx_packets");
-	ret_values[0].value = 7;
+	if (max > 0)
+		ret_values[0] = (struct counter){ .name = "rx_packets", .value = 7 };
 	return 1;
 }
 
