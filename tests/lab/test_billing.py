@@ -95,12 +95,12 @@ class BillingTest(unittest.TestCase):
         files = pathlib.Path(self.lab.directory, manager).glob("**/of-tenant-*/usage-*.jsonl")
         return [json.loads(line) for path in files for line in path.read_text(encoding="utf-8").splitlines()]
 
-    def assert_large_frames_count_as_their_packets(self, tenant, backend):
-        before = self.bill(tenant)
+    def stream(self, backend, client):
+        """Sends 1.5 MB in large frames through the VIP. Returns a function that counts the backend's segments, with the listener's SYN-ACK."""
         with self.socket(backend, VIPS[0], socket.SOCK_STREAM) as listener:
             listener.bind(("", PORT))
             listener.listen()
-            caller = self.socket("client1", VIPS[0], socket.SOCK_STREAM)
+            caller = self.socket(client, VIPS[0], socket.SOCK_STREAM)
             caller.connect((VIPS[0], PORT))
             called = self.enterContext(listener.accept()[0])
         for _ in range(50):
@@ -108,12 +108,16 @@ class BillingTest(unittest.TestCase):
             n_received = 0
             while n_received < 30000:
                 n_received += len(caller.recv(30000))
+        return lambda: 1 + SEGMENTS_OUT.unpack(called.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, SEGMENTS_OUT.size))[0]
+
+    def assert_large_frames_count_as_their_packets(self, tenant, backend):
+        before = self.bill(tenant)
+        n_segments = self.stream(backend, "client1")
 
         def is_exact():
-            (n_segments,) = SEGMENTS_OUT.unpack(called.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, SEGMENTS_OUT.size))
             billed = self.bill(tenant) - before
-            self.assertEqual(billed["internet_packets_out"], n_segments + 1)  # the listener has sent the SYN-ACK
-            self.assertGreaterEqual(billed["internet_bytes_out"], 50 * 30000 + 52 * n_segments)
+            self.assertEqual(billed["internet_packets_out"], n_segments())
+            self.assertGreaterEqual(billed["internet_bytes_out"], 50 * 30000 + 52 * n_segments())
             return True
         eventually(is_exact, "each segment is billed")
 
@@ -139,6 +143,49 @@ class Vms(BillingTest):
         metrics = self.lab.anantactl("metrics", "--tenant", "shop").stdout
         self.assertIn(f'host="host1",zone="internet",direction="out"}} {self.sent["shop"]["internet_bytes_out"]}\n', metrics)
         self.assert_large_frames_count_as_their_packets("shop", "vm1-1")
+
+    def test_several_workers_count_fragments_and_no_dropped_packet(self):
+        self.up(hosts=1)
+        self.lab.configure("host1", "agent", workers=3, uplink={"interface": "eth0", "driver": "af_packet"})
+        self.wait_serving("host1")
+        self.give("vm1-1", "shop")
+        self.give("vm1-2", "blog")
+        self.publish("vm1-1", "shop")
+        for vip in VIPS:
+            self.open("shop", "vm1-1", vip)()
+        for _ in range(10):  # the VM's firewall is closed
+            self.socket("client1", dip("vm1-2"), socket.SOCK_DGRAM).sendto(bytes(1000), (dip("vm1-2"), PORT))
+        self.assert_billed("shop", "blog")
+
+        self.lab.anantactl("dip", "set", dip("vm1-2"), "--firewall", "open", "--wait")
+        server, caller = (self.socket(node, dip("vm1-2"), socket.SOCK_DGRAM) for node in ("vm1-2", "client1"))
+        server.bind(("", PORT))
+        caller.sendto(bytes(4000), (dip("vm1-2"), PORT))
+        server.sendto(*server.recvfrom(4000))
+        caller.recv(4000)
+        for n_bytes in 1500, 1500, 1068:
+            self.count("blog", "in", n_bytes)
+            self.count("blog", "out", n_bytes)
+        self.assert_billed("shop", "blog")
+
+    def test_both_ends_of_snat_and_fastpath_count_each_segment_once(self):
+        self.up()
+        self.lab.apply_settings(fastpath={"prefixes": ["203.0.113.0/24"]})
+        self.lab.anantactl("fastpath", "on", "--wait")
+        self.publish("vm2-1", "shop")
+        self.lab.apply({"vip": "203.0.113.11", "tenant": "blog", "snat": {"dips": [dip("vm1-1")]}})
+        self.lab.wait_announced("203.0.113.11")
+        n_segments = self.stream("vm2-1", "vm1-1")
+
+        def is_exact():
+            rows = {row["tenant"]: row for row in self.lab.ask("tenant", "traffic", "--since", "2d")}
+            self.assertEqual(rows["shop"]["site_packets_out"], n_segments())
+            for unit in "packets", "bytes":
+                self.assertEqual(rows["blog"][f"site_{unit}_in"], rows["shop"][f"site_{unit}_out"])
+            return True
+        eventually(is_exact, "each segment is billed")
+        self.assert_billed("shop", "blog")  # none of it is the Internet's
+        self.assertTrue(any(row["direct_packets"] > 500 for row in self.lab.ask("fastpath", "show")["vips"]))
 
     @elects
     def test_a_bill_outlives_moves_owners_hosts_and_leaders(self):

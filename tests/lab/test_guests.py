@@ -57,6 +57,19 @@ class Guests(unittest.TestCase):
         for vip in (VIP6, *OWN_VIPS.values()):
             self.assertEqual(self.lab.checksum_of(self.lab.start_download(vip, "/big")), self.checksum)
 
+    def check_both_kinds_of_card_are_billed_by_the_packets_on_the_wire(self):
+        def billed(vm):
+            (row,) = (row for row in self.lab.ask("tenant", "traffic", "test", "--since", "2d", "--vms") if row["vm"] == vm)
+            return row["internet_packets_out"], row["internet_bytes_out"]
+        for vm, vip in OWN_VIPS.items():
+            self.lab.http(vip)
+            n_file_bytes = int(self.lab.exec(vm, "stat", "-Lc", "%s", "/big").stdout)
+            before = billed(vm)
+            self.assertEqual(self.lab.checksum_of(self.lab.start_download(vip, "/big")), self.checksum)
+            n_packets, n_bytes = (now - then for now, then in zip(billed(vm), before))
+            self.assertLessEqual(n_bytes, 1500 * n_packets)
+            self.assertTrue(n_file_bytes <= n_bytes - 52 * n_packets < 1.2 * n_file_bytes, (n_packets, n_bytes))  # some are sent again
+
     def check_a_large_transfer_between_two_of_a_host(self):
         for vm, other, version, address in (("vm1-1", "vm1-2", 4, dip("vm1-2")), ("vm1-2", "vm1-1", 6, dip6("vm1-1"))):
             sink = f"socat -u -b 262144 TCP{version}-LISTEN:{SINK_PORT},reuseaddr STDOUT | cmp - /big; echo $? > /run/differs"

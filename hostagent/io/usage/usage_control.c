@@ -272,7 +272,8 @@ void usage_control_follow_ports(struct usage_control *u)
 	else
 		take_over_meters(u, config);
 	u->has_subjects = true;
-	for (uint16_t port = 0; port < MAX(config->n_ports, u->ledger.n_meters); port++) {
+	const uint16_t n_ports = (uint16_t)MAX(config->n_ports, u->ledger.n_meters);
+	for (uint16_t port = 0; port < n_ports; port++) {
 		struct usage_subject subject;
 		usage_find_subject(config, u->parts.store, port, &subject);
 		if (usage_ledger_assign(&u->ledger, port, &subject, step) != 0) // its counters wait for the next configuration
