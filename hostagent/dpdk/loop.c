@@ -212,7 +212,7 @@ void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t p
 	struct usage_note notes[AGENT_BURST];
 	const bool is_inbound = port == AGENT_NO_PORT;
 	for (uint16_t i = 0; !is_inbound && i < n; i++)
-		notes[i] = loop_usage_note(l, mbufs[i], port);
+		loop_usage_note(l, mbufs[i], port, &notes[i]);
 	for (uint16_t i = 0; i < n; i++)
 		loop_begin_packet(&packets[i], mbufs[i], is_inbound ? 0 : port);
 	const bool is_captured = l->capture.tap != NULL;

@@ -70,7 +70,7 @@ void loop_submit_fragments(struct loop *l)
 		loop_begin_packet(&p, held->frame, held->port);
 		struct usage_note note = { .port = held->port };
 		if (released.slot >= FRAGMENT_SLOTS) // it has come from a VM
-			note = loop_usage_note(l, held->frame, held->port);
+			loop_usage_note(l, held->frame, held->port, &note);
 		agent_release_fragment(&l->agent, &released, &p);
 		loop_usage_settle(l, &p, held->frame, l->agent.now, &note);
 		held->frame = nullptr;
@@ -135,7 +135,7 @@ static void submit_held(struct loop *l, const struct held_frame *frames, uint16_
 		packets[i].was_held = true;
 		packets[i].held_too_long = held_too_long;
 		mbufs[i] = frames[i].frame;
-		notes[i] = loop_usage_note(l, mbufs[i], frames[i].port);
+		loop_usage_note(l, mbufs[i], frames[i].port, &notes[i]);
 	}
 	if (l->capture.tap != nullptr)
 		captured_begin(&l->capture, &l->agent, packets, mbufs, n, 0);

@@ -64,15 +64,17 @@ static HOT_PATH void add_volume(struct usage_volume *counters, uint64_t n_packet
 
 // ---- From a VM ----
 
-struct usage_note loop_usage_note(const struct loop *l, const struct rte_mbuf *m, uint16_t port)
+void loop_usage_note(const struct loop *l, const struct rte_mbuf *m, uint16_t port, struct usage_note *ret_note)
 {
 	const uint8_t *remote = find_remote(m, USAGE_OUT);
 	const uint32_t zone = classify_remote(l, remote, remote != nullptr && is_ip6_frame(m));
-	if (zone == NOT_COUNTED || l->agent.config == nullptr)
-		return (struct usage_note){ .port = port };
+	if (zone == NOT_COUNTED || l->agent.config == nullptr) {
+		*ret_note = (struct usage_note){ .port = port };
+		return;
+	}
 	const struct agent_config *c = l->agent.config;
 	const struct usage_volume volume = measure(m);
-	return (struct usage_note){
+	*ret_note = (struct usage_note){
 		.n_packets = (uint32_t)volume.packets,
 		.n_bytes = (uint32_t)volume.bytes,
 		.frame_bytes = m->pkt_len,

@@ -20,7 +20,7 @@ struct usage_note {
 };
 
 // Measures a frame from the VM at `port`, after any swap of private addresses.
-struct usage_note loop_usage_note(const struct loop *l, const struct rte_mbuf *m, uint16_t port);
+void loop_usage_note(const struct loop *l, const struct rte_mbuf *m, uint16_t port, struct usage_note *ret_note);
 
 // Carries out the verdict on a VM's frame as loop_settle does, and counts the packets that pass.
 void loop_usage_settle(struct loop *l, struct agent_packet *p, struct rte_mbuf *m, struct mono_time since,

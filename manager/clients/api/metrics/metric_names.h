@@ -26,7 +26,7 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(CLUSTER_UP, OF_CLUSTER, "up", nullptr, "1 if a leader answered. Otherwise only the managers' own metrics are present.") \
 	X(CLUSTER_DIPS_OMITTED, OF_CLUSTER, "dips_omitted", nullptr, "Pairs of endpoint and backend that have no metrics, because they are beyond the limit.") \
 	X(CLUSTER_VMS_OMITTED, OF_CLUSTER, "vms_omitted", nullptr, "VMs beyond the limit, without metrics.") \
-	X(VM_PACKETS, OF_VM, "packets_total", "direction", "Packets to the VM or server (in) and from it (out), on any path. The zone is internet or site.") \
+	X(VM_PACKETS, OF_VM, "packets_total", "direction", "Packets of the VM or server, by zone: internet, site.") \
 	X(VM_BYTES, OF_VM, "bytes_total", "direction", "Bytes of those IP packets. The counts outlast restarts.") \
 	X(DIP_CONNECTIONS, OF_DIP, "connections_total", nullptr, "Connections or flows begun.") \
 	X(DIP_OUTCOMES, OF_DIP, "outcomes_total", "outcome", "Connections that were completed, refused, unanswered, incomplete, denied or limited.") \
