@@ -52,5 +52,6 @@ struct capture_reply {
 	struct captured_packet *packets;
 	uint64_t n_lost; // so far: there was no room for them
 	char ended[CAPTURE_TEXT_BYTES]; // why there is no more of this node; "": there may be
+	bool is_cut_off; // from the leader, with `ended`: the node may have had further packets
 	bool more; // another reply to the same request follows
 };

@@ -40,6 +40,7 @@ void flow_growth_step(struct flow_growth *g, struct flow_table *t, bool has_ip6,
 		const bool has_failed = !grow_to(g, t, n, has_ip6);
 		if (has_failed)
 			g->retry_at = mono_add_us(now, FLOW_GROWTH_RETRY_US);
+		t->cannot_grow = has_failed;
 		atomic_store_explicit(&g->has_failed, has_failed, memory_order_relaxed);
 	}
 	t->lacks_room6 = g->n_usable6 < t->n_usable;

@@ -1,7 +1,8 @@
 // Lets a flow table take memory only as its flows need it. That suits an agent on a machine with other work.
 //
 // Entries lie in a file, where the first use of a page could raise SIGBUS. The worker therefore asks for their memory
-// ahead of need, FLOW_GROWTH_STEP entries at a time. If the kernel refuses, the table is full at its present size.
+// ahead of need, FLOW_GROWTH_STEP entries at a time. If the kernel refuses, the table's room is its present size, in
+// which ended flows give way to new ones.
 // The index is anonymous memory, which the kernel supplies at the first use. Only a restart gives memory back.
 // Threads: flow_growth_begin before the worker starts, and the rest on the worker.
 #pragma once

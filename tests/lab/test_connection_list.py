@@ -36,5 +36,7 @@ class ConnectionList(SharingTest):
             self.assertCountEqual(map(ends_of, listed["connections"]), wanted)
             self.assertEqual({(c["dip"], c["dip_port"], c["state"], c["host"]) for c in listed["connections"]},
                              {(server, self.port, "established", "server1")})
+            self.assertTrue(all(c["age_is_exact"] and c["age_s"] >= c["idle_s"] for c in listed["connections"]))
+            self.assertEqual(self.lab.ask("connection", "list", "--vip", vip, "--state", "closed")["connections"], [])
             self.assertEqual((listed["left_out"], listed["hosts_answered"], listed["hosts_missing"]), (0, 1, 0))
         self.assertIn("41 more left out", self.lab.anantactl("connection", "list", "--limit", 5).stderr)

@@ -14,6 +14,10 @@
 #define CONNECTIONS_MS 3000 // for all hosts to answer
 #define CONNECTIONS_HOSTS_MAX 4096 // that one request asks
 #define CONNECTIONS_MISSING_MAX 32 // hosts that a reply names
+constexpr size_t CONNECTION_KEY_BYTES = 2 * 57 + 1; // connection_order.h
+
+// Lists have their connections in this order.
+enum connection_phase : uint8_t { CONNECTION_OPEN, CONNECTION_CLOSED, CONNECTION_REMEMBERED };
 
 enum connection_direction : uint8_t { CONNECTION_ANY, CONNECTION_INBOUND, CONNECTION_OUTBOUND };
 
@@ -41,8 +45,11 @@ struct connections_request {
 	enum connection_direction direction;
 	enum connections_action action;
 	uint32_t limit; // 0: only count
+	char state[EXPLAIN_WORD_BYTES]; // of a list: a word of connection_order.h; "": any
+	char after[CONNECTION_KEY_BYTES]; // the key with which the previous page ended; "": this is the first page
 	// The leader sets the rest, whatever a client has sent.
 	uint64_t id;
+	char before[CONNECTION_KEY_BYTES]; // the page is full up to this key, so later connections are only counted
 	bool is_restricted; // to the VIPs of these tenants
 	uint32_t n_tenants;
 	struct grant_tenant *tenants;
@@ -61,7 +68,10 @@ struct listed_connection {
 	bool as_is; // the backend sees the VIP in place of its DIP
 	uint8_t protocol;
 	uint8_t direction;
+	enum connection_phase phase; // not sent, since it follows from the state
 	uint32_t idle_s;
+	uint32_t age_s;
+	bool is_age_exact; // otherwise the connection may be older, because its agent did not see it begin
 	char state[EXPLAIN_WORD_BYTES];
 	char host[NAME_BYTES]; // the leader sets it; "": the reader may not see it
 };
@@ -75,7 +85,8 @@ struct connections_reply {
 	uint64_t id; // from an agent
 	uint32_t n_items;
 	struct listed_connection *items;
-	uint64_t n_left_out; // they match, but exceed the limit
+	uint64_t n_left_out; // they match, but belong to later pages
+	bool is_paged; // the sender has obeyed `state` and `after`, which programs of 0.7.0 do not know
 	uint64_t n_kernel_only; // flows of any client at the matching endpoints (hostagent/core/path/cache/kernel_only.h)
 	uint64_t n_closed; // or that would be, in a dry run
 	enum connections_action action; // that an agent has performed. Those of 0.7.0 always list

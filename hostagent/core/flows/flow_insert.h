@@ -95,6 +95,7 @@ static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t
 		__builtin_prefetch(&t->entries[next]);
 		__builtin_prefetch(&t->handshakes[next]);
 		__builtin_prefetch(&t->meters[next]);
+		__builtin_prefetch(&t->began_s[next]);
 	}
 	t->free_head = next;
 	e->dip = tuple->dip;
@@ -105,6 +106,8 @@ static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t
 	e->vip_port = tuple->vip_port;
 	e->protocol = tuple->protocol;
 	e->seen_s = t->now_s;
+	const bool is_midway = state == FLOW_UNCONFIRMED_IN || state == FLOW_UNCONFIRMED_OUT;
+	t->began_s[entry_idx] = t->now_s | (is_midway ? FLOW_BEGAN_EARLIER : 0);
 	if (tuple->remote6 != nullptr) {
 		flow_entry_put_ip6(t, e, &t->addrs6[entry_idx], tuple->remote6);
 	} else {

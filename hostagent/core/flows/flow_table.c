@@ -29,7 +29,7 @@ static size_t links_bytes(uint32_t capacity)
 
 static size_t metering_bytes(uint32_t capacity)
 {
-	return capacity * (sizeof(uint32_t) + sizeof(uint16_t));
+	return capacity * (2 * sizeof(uint32_t) + sizeof(uint16_t));
 }
 
 static size_t whole_pages(size_t bytes)
@@ -74,7 +74,8 @@ void flow_table_map(struct flow_table *t, void *block, uint32_t capacity, uint64
 	t->notes_mask = notes_of(capacity) - 1;
 	t->links = (void *)(t->notes + notes_of(capacity));
 	t->handshakes = (void *)((uint8_t *)t->links + links_bytes(capacity));
-	t->meters = (uint16_t *)(t->handshakes + capacity);
+	t->began_s = t->handshakes + capacity;
+	t->meters = (uint16_t *)(t->began_s + capacity);
 	t->capacity = capacity;
 	t->n_usable = capacity;
 	t->seed = seed;

@@ -11,7 +11,7 @@
 //
 // Everything lies in ONE block of the caller's, without pointers, so that it works at whatever address it is mapped:
 //
-//   [ header | entries | padding to a page | addresses of IPv6 | padding to a page ][ index | notes | links | meters ]
+//   [ header | entries | padding to a page | addresses of IPv6 | padding to a page ][ index | notes | links | ages, meters ]
 //     ^ flow_table_persistent_bytes: worth keeping in a file                           ^ rebuilt by attach, never trusted
 //
 // IPv6: an entry has 32 bits for each address (common/packet/addr_ref.h): the handles of DIP and VIP, and the remote's hash under the
@@ -23,7 +23,7 @@
 // magic, layout, size, owner; a field out of range; an entry whose check does not fit its addresses; a key twice) means
 // that somebody else wrote to it: attach refuses it, changes nothing, and the caller starts with an empty table.
 //
-// Capacity: fixed. Memory per flow: 32 bytes of entry, 25.6 of index, 2.7 to 5.4 of notes, 9 of links, 6 for meters, and 48 of addresses, which only IPv6 touches: they
+// Capacity: fixed. Memory per flow: 32 bytes of entry, 25.6 of index, 2.7 to 5.4 of notes, 9 of links, 6 for meters, 4 for its age, and 48 of addresses, which only IPv6 touches: they
 // need no memory before there is a DIP of it (lacks_room6). Full:
 // insert fails, and its caller (flows.h) makes room: of flows that have expired (flow_table_next_expired), then of those that are evictable,
 // then of those that are idle. Cost: O(1) each, expiry is a scan in small portions.
@@ -192,8 +192,19 @@ struct flow_table {
 	// One of each for each entry, all 0 at first (path/conntrack/metering.h).
 	uint32_t *handshakes;
 	uint16_t *meters;
+	uint32_t *began_s; // for each entry: when its flow began, maybe with FLOW_BEGAN_EARLIER
 	uint32_t n_usable; // the entries from here on are not touched, and need no memory. At first it is the capacity
+	bool cannot_grow; // there is no memory for further entries
 };
+
+// The connection is older than its time says: it was picked up midway, or another process saw it begin.
+constexpr uint32_t FLOW_BEGAN_EARLIER = 1u << 31;
+
+// Returns how many flows the table can hold at present.
+static inline uint32_t flow_table_room(const struct flow_table *t)
+{
+	return t->cannot_grow ? t->n_usable : t->capacity;
+}
 
 // Of a block for `capacity` flows (FLOW_TABLE_CAPACITY_MIN to _MAX); the persistent part is at its start, whole pages.
 size_t flow_table_bytes(uint32_t capacity);

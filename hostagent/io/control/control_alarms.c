@@ -160,7 +160,16 @@ static void note_flows(struct control *c)
 	const uint64_t n_of_table = data_plane_count_drops(c->dp, DROP_FLOW_TABLE_FULL);
 	const uint64_t n_of_dips = data_plane_count_drops(c->dp, DROP_DIP_FLOWS_FULL);
 	struct refused_flows *r = &c->refused_flows;
-	if (n_of_table != r->n_of_table)
+	const bool lacks_room = data_plane_lacks_state_room(c->dp);
+	if (lacks_room)
+		node_trouble_begin(&c->troubles, TROUBLE_STATE_DIR_FULL, "state_dir",
+		                   "state_dir is full, so the flow table cannot grow");
+	else
+		node_trouble_end(&c->troubles, TROUBLE_STATE_DIR_FULL, "state_dir");
+	if (n_of_table != r->n_of_table && lacks_room)
+		node_trouble_begin(&c->troubles, TROUBLE_FLOWS_REFUSED, "flows",
+		                   "new flows are refused, because state_dir has no room for them");
+	else if (n_of_table != r->n_of_table)
 		node_trouble_begin(
 			&c->troubles, TROUBLE_FLOWS_REFUSED, "flows",
 			"new flows are refused, because the table is full or kept for other tenants (max_flows is %u)",

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/scope.h"
+#include "common/model/objects/connection_order.h"
 #include "manager/core/index/object_index.h"
 #include "manager/core/state/addr_list.h"
 
@@ -159,7 +160,8 @@ static int choose_hosts(struct connection_query *q, const struct sight *sight, s
 int connection_query_init(struct connection_query *q, const struct sight *sight,
                           const struct connections_request *request, struct error *err)
 {
-	*q = (struct connection_query){ .request = *request };
+	*q = (struct connection_query){ .request = *request, .reply.is_paged = true };
+	q->request.before[0] = '\0';
 	q->request.n_tenants = 0;
 	q->request.tenants = nullptr;
 	q->reply.items = memory_array(request->limit, sizeof *q->reply.items);
@@ -179,7 +181,8 @@ void connection_query_fini(struct connection_query *q)
 struct connections_request connection_query_for_host(const struct connection_query *q, const struct sight *sight)
 {
 	struct connections_request request = q->request;
-	request.limit -= q->reply.n_items;
+	if (q->reply.n_items == request.limit && request.limit > 0)
+		connection_format_key(&q->reply.items[0], request.before);
 	request.is_restricted = !sight_is_whole(sight);
 	if (request.is_restricted && sight->grant != nullptr) {
 		request.n_tenants = sight->grant->n_tenants;
@@ -215,21 +218,24 @@ void connection_query_merge(struct connection_query *q, const struct sight *sigh
 		return;
 	}
 	const char *shown_host = from->n_items > 0 && may_name(sight, host) ? host : "";
-	to->n_answered++;
-	to->n_unanswered--;
-	to->n_left_out += from->n_left_out;
+	if (!from->is_paged && from->n_left_out > 0) { // its rows are an arbitrary choice, so no page gets the others
+		connection_query_note_missing(q, sight, host, "its agent is too old to list all connections");
+	} else {
+		to->n_answered++;
+		to->n_unanswered--;
+		to->n_left_out += from->n_left_out;
+	}
 	to->n_closed += from->n_closed;
 	to->n_kernel_only += from->n_kernel_only;
 	for (uint32_t i = 0; i < from->n_items; i++) {
-		if (!may_show(sight, host, &from->items[i]))
+		struct listed_connection c = from->items[i];
+		if (!may_show(sight, host, &c) || !connection_state_matches(q->request.state, c.state))
 			continue;
-		if (to->n_items == q->request.limit) {
-			to->n_left_out++;
-			continue;
-		}
-		struct listed_connection *c = &to->items[to->n_items++];
-		*c = from->items[i];
-		text_copy(c->host, sizeof c->host, shown_host);
+		c.phase = connection_phase_of(c.state);
+		if (c.age_s < c.idle_s)
+			c.age_s = c.idle_s;
+		text_copy(c.host, sizeof c.host, shown_host);
+		(void)connection_page_offer(to, &q->request, &c);
 	}
 }
 
@@ -241,27 +247,4 @@ void connection_query_note_missing(struct connection_query *q, const struct sigh
 	struct missing_host *missing = &q->reply.missing[q->reply.n_missing++];
 	text_copy(missing->name, sizeof missing->name, host);
 	text_copy(missing->reason, sizeof missing->reason, reason);
-}
-
-static int compare_ends(const struct connection_end *a, const struct connection_end *b)
-{
-	const int order = ip_addr_compare(&a->addr, &b->addr);
-	return order != 0 ? order : a->port - b->port;
-}
-
-static int compare_connections(const void *x, const void *y)
-{
-	const struct listed_connection *a = x;
-	const struct listed_connection *b = y;
-	int order = compare_ends(&a->vip, &b->vip);
-	if (order == 0)
-		order = compare_ends(&a->dip, &b->dip);
-	if (order == 0)
-		order = compare_ends(&a->remote, &b->remote);
-	return order != 0 ? order : a->protocol - b->protocol;
-}
-
-void connection_query_sort(struct connection_query *q)
-{
-	qsort(q->reply.items, q->reply.n_items, sizeof *q->reply.items, compare_connections);
 }

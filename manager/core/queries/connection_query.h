@@ -19,7 +19,7 @@ struct connection_query {
 	uint32_t n_hosts;
 	uint32_t capacity;
 	struct host_name *hosts; // to ask, at most CONNECTIONS_HOSTS_MAX
-	struct connections_reply reply; // so far
+	struct connections_reply reply; // the page so far (connection_order.h)
 };
 
 // Chooses the hosts. Returns ERR_NOT_FOUND if the reader sees no such VIP, ERR_INVALID for a floating IP, ERR_LIMIT if
@@ -28,8 +28,8 @@ NODISCARD int connection_query_init(struct connection_query *q, const struct sig
                                     const struct connections_request *request, struct error *err);
 void connection_query_fini(struct connection_query *q);
 
-// Returns the request for the next host, which lists only as many connections as the reply still has room for. The
-// result borrows the tenants of the reader's grant.
+// Returns the request for the next host, which lists only the connections that can still enter the page. The result
+// borrows the tenants of the reader's grant.
 struct connections_request connection_query_for_host(const struct connection_query *q, const struct sight *sight);
 
 // Adds a host's reply.
@@ -38,6 +38,3 @@ void connection_query_merge(struct connection_query *q, const struct sight *sigh
 // Names a host that has given no list, if the reader may see that host.
 void connection_query_note_missing(struct connection_query *q, const struct sight *sight, const char *host,
                                    const char *reason);
-
-// Sorts the reply's connections by VIP, DIP and remote.
-void connection_query_sort(struct connection_query *q);

@@ -56,6 +56,7 @@ static void report_end(struct scatter *r, const char *node, const char *why)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id };
 	m.capture.more = true;
+	m.capture.is_cut_off = true;
 	text_copy(m.capture.node, sizeof m.capture.node, node);
 	text_copy(m.capture.ended, sizeof m.capture.ended, why);
 	(void)server_send(r->asker, &m);

@@ -2,6 +2,7 @@
 
 #include "common/base/reason.h"
 #include "common/base/scope.h"
+#include "common/model/objects/connection_order.h"
 #include "common/model/value_text.h"
 #include "manager/core/queries/connection_query.h"
 #include "manager/io/peers/audit_service.h"
@@ -28,7 +29,7 @@ static void note_missing(struct scatter *r, const char *host, const char *why)
 static void send_list(struct scatter *r)
 {
 	struct connection_query *q = &((struct listing *)r)->query;
-	connection_query_sort(q);
+	connection_page_sort(&q->reply);
 	struct message m = { .type = MESSAGE_CONNECTIONS_REPLY, .request_id = r->request_id, .connections = q->reply };
 	(void)server_send(r->asker, &m);
 	scatter_close(r);

@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
 #include "common/model/schema.h"
+#include "common/model/objects/connection_order.h"
 #include "common/wire/changes.h"
 #include "common/wire/message.h"
 #include "manager/core/health/traffic_evaluator.h"
@@ -220,7 +221,7 @@ static void list_connections(const struct connections_request *request, const st
 		struct error err = { 0 };
 		if (connection_query_init(&q, &sight, request, &err) == 0) {
 			connection_query_merge(&q, &sight, "host1", reply);
-			connection_query_sort(&q);
+			connection_page_sort(&q.reply);
 			CHECK(q.reply.n_items <= request->limit);
 			CHECK(roles[i] != IDENTITY_TENANT || q.n_hosts + q.reply.n_items + q.reply.n_missing == 0);
 		}

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/io/rpc/conn.h"
+#include "common/model/objects/connection_order.h"
 #include "common/model/schema.h"
 #include "manager/io/services/connections_service.h"
 #include "tests/support/test_pki.h"
@@ -26,6 +27,7 @@ static struct host {
 	bool is_up;
 	enum behaviour behaviour;
 	uint32_t n_connections;
+	uint32_t n_closed; // the first of them
 	struct listed_connection first; // the others have the next ports of its client
 	uint32_t n_requests;
 	uint32_t n_ends;
@@ -40,11 +42,17 @@ static void answer(struct host *h)
 {
 	static struct listed_connection items[CONNECTIONS_MAX];
 	struct message m = { .type = MESSAGE_CONNECTIONS_REPLY, .connections = { .id = h->request.id, .items = items } };
-	for (uint32_t i = 0; i < h->n_connections && i < h->request.limit; i++) {
-		items[m.connections.n_items++] = h->first;
-		items[i].remote.port = items[i].remote_at_vm.port = (uint16_t)(4000 + i);
+	m.connections.is_paged = h->behaviour != ONLY_LISTS;
+	const struct connections_request old = { .limit = h->request.limit };
+	for (uint32_t i = 0; i < h->n_connections; i++) {
+		struct listed_connection c = h->first;
+		c.remote.port = c.remote_at_vm.port = (uint16_t)(4000 + i);
+		if (i < h->n_closed)
+			strcpy(c.state, "reset");
+		c.phase = connection_phase_of(c.state);
+		if (h->behaviour == ONLY_LISTS || connection_state_matches(h->request.state, c.state))
+			(void)connection_page_offer(&m.connections, h->behaviour == ONLY_LISTS ? &old : &h->request, &c);
 	}
-	m.connections.n_left_out = h->n_connections - m.connections.n_items;
 	if (h->request.action != CONNECTIONS_LIST && h->behaviour != ONLY_LISTS)
 		m.connections = (struct connections_reply){ .id = h->request.id,
 			                                        .n_closed = h->n_connections,
@@ -97,6 +105,8 @@ static void connect_host(uint32_t number)
 		                                   .protocol = 6,
 		                                   .direction = CONNECTION_INBOUND,
 		                                   .idle_s = 7,
+		                                   .age_s = 90,
+		                                   .is_age_exact = number == 1,
 		                                   .state = "established" };
 	(void)text_format(text, sizeof text, "agent/%s", node->name);
 	const struct conn_config config = {
@@ -176,20 +186,40 @@ START_TEST(the_list_has_the_connections_of_the_hosts_that_match_up_to_its_limit)
 	begin();
 	hosts[2].first.as_is = true;
 	expect(LIST "--vip " VIP ":80/tcp --client 198.51.100.0/24 | tr -s ' '", 0,
-	       "PROTOCOL DIRECTION REMOTE VIP BACKEND STATE IDLE HOST BACKEND-SEES\n"
-	       "tcp inbound 198.51.100.7:4000 " VIP ":80 10.1.1.11:8080 established 7s host1 -\n"
-	       "tcp inbound 198.51.100.7:4000 " VIP ":80 10.1.2.11:8080 established 7s host2 198.51.100.7:4000->" VIP);
+	       "PROTOCOL DIRECTION REMOTE VIP BACKEND STATE AGE IDLE HOST BACKEND-SEES\n"
+	       "tcp inbound 198.51.100.7:4000 " VIP ":80 10.1.1.11:8080 established 90s 7s host1 -\n"
+	       "tcp inbound 198.51.100.7:4000 " VIP ":80 10.1.2.11:8080 established 90s+ 7s host2 198.51.100.7:4000->" VIP);
 	const struct connections_request *r = &hosts[1].request;
 	ck_assert(r->vip.port == 80 && r->protocol == 6 && r->remote.addrs.prefix.bits == 24 && !r->is_restricted);
 	expect(LIST "--dip vm2:8080 --direction outbound", 0, "host2");
 	ck_assert(hosts[2].request.dip.port == 8080 && hosts[2].request.direction == CONNECTION_OUTBOUND);
 	ck_assert(hosts[1].n_requests == 1 && hosts[3].n_requests == 0);
 	hosts[1].n_connections = hosts[2].n_connections = 1500;
-	expect(LIST "| grep -c established", 0, "100\n");
-	expect(LIST "> /dev/null", 0, "2901 more left out");
+	expect(LIST "--limit 100 | grep -c established", 0, "100\n");
+	expect(LIST "--limit 100 > /dev/null", 0, "2901 more left out");
 	expect(LIST "--limit 1000 -o json | grep -v '^   '", 0, "\"left_out\": 2001");
 	end();
 }
+
+START_TEST(a_long_list_comes_in_pages_with_each_connection_once_and_the_open_ones_first)
+{
+	begin();
+	hosts[1].n_connections = hosts[2].n_connections = 1500;
+	hosts[1].n_closed = 1200;
+	expect(LIST "| awk 'NR > 1 { print $6 }' | uniq -c | tr -s ' '", 0, " 1801 established\n 1200 reset\n");
+	expect(LIST "| sort -u | wc -l", 0, "3002\n");
+	expect(LIST "-o json | grep -c '\"age_s\": 90'", 0, "3001\n");
+	expect(LIST "--limit 1500 2>&1 | tail -n 1", 0, "1501 more left out");
+	expect(LIST "--state closed | grep -c tcp", 0, "1200\n");
+	expect(LIST "--state open | grep -c tcp", 0, "1801\n");
+	hosts[1].behaviour = ONLY_LISTS;
+	expect(LIST "> /dev/null", 3, "of host1 are missing: its agent is too old");
+	hosts[1].n_connections = 5;
+	hosts[1].n_closed = 2;
+	expect(LIST "--state open | grep -c host1", 0, "3\n");
+	end();
+}
+END_TEST
 
 START_TEST(hosts_that_are_silent_or_away_are_named)
 {
@@ -197,12 +227,14 @@ START_TEST(hosts_that_are_silent_or_away_are_named)
 	hosts[2].behaviour = IS_SILENT;
 	hosts[3].behaviour = HANGS_UP;
 	cluster_must(&cluster, "host host5 10.0.0.105");
-	expect(LIST, 0, "10.1.1.11:8080");
+	expect(LIST, 3, "10.1.1.11:8080");
 	ck_assert_ptr_nonnull(strstr(ctl_output, "of host2 are missing: it did not finish in time"));
 	ck_assert_ptr_nonnull(strstr(ctl_output, "of host3 are missing: its connection to the leader broke"));
 	ck_assert_ptr_nonnull(strstr(ctl_output, "of host5 are missing: it is not connected"));
 	ck_assert_ptr_null(strstr(ctl_output, "other host"));
 	RUN_UNTIL(&loop, hosts[2].n_ends == 1);
+	expect(LIST "-o json", 3, "\"hosts_missing\": 3");
+	expect("ctl fastpath show", 3, "nodes are missing");
 	end();
 }
 
@@ -214,7 +246,7 @@ START_TEST(only_so_many_hosts_are_asked_at_once)
 	expect(LIST "-o json", 0, "\"hosts_answered\": 66");
 	for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
 		hosts[i] = (struct host){ .conn = hosts[i].conn, .behaviour = IS_SILENT };
-	expect(LIST, 0, "of 34 other hosts are missing");
+	expect(LIST, 3, "of 34 other hosts are missing");
 	uint32_t n_asked = 0;
 	for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
 		n_asked += hosts[i].n_requests;
@@ -241,7 +273,7 @@ START_TEST(a_tenant_learns_nothing_of_another_one)
 START_TEST(bad_input_gets_a_clear_error)
 {
 	begin_empty();
-	expect(LIST "--limit 1001", 2, "--limit: must be");
+	expect(LIST "--state up", 2, "--state: must be");
 	expect(LIST "--limit 0", 2, "--limit: must be");
 	expect(LIST "--vip " VIP ":0", 2, "--vip: ");
 	expect(LIST "--vip " VIP ":53/udp --protocol tcp", 2, "--vip: its protocol contradicts");
@@ -299,5 +331,6 @@ END_TEST
 SUITE_MAIN("cluster connections", closing_needs_an_address_or_all_and_is_audited,
            a_tenant_closes_the_connections_of_its_vips_with_the_verb_drain, a_drain_closes_what_is_left_after_its_wait,
            the_list_has_the_connections_of_the_hosts_that_match_up_to_its_limit,
+           a_long_list_comes_in_pages_with_each_connection_once_and_the_open_ones_first,
            hosts_that_are_silent_or_away_are_named, only_so_many_hosts_are_asked_at_once,
            a_tenant_learns_nothing_of_another_one, bad_input_gets_a_clear_error)

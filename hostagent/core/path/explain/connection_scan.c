@@ -1,6 +1,7 @@
 #include "hostagent/core/path/explain/connection_scan.h"
 
 #include "common/bpf/cache/record_table.h"
+#include "common/model/objects/connection_order.h"
 #include "hostagent/core/path/cache/kernel_only.h"
 #include "hostagent/core/path/conntrack/closing.h"
 #include "hostagent/core/path/conntrack/flows.h"
@@ -120,21 +121,34 @@ static void apply_machine_view(const struct agent *a, const struct connection_sc
 		c->remote_at_vm.addr = s->hairpins[flow_entry_is_ip6(e)];
 }
 
-static void list_flow(const struct agent *a, struct connection_scan *s, const struct flow_entry *e)
+// Returns true if the flow has entered the page.
+static bool list_flow(const struct agent *a, struct connection_scan *s, const struct flow_entry *e)
 {
-	struct listed_connection *c = &s->reply.items[s->reply.n_items++];
-	*c = (struct listed_connection){ .vip = end_of(a, e->vip, e->vip_port),
-		                             .dip = end_of(a, e->dip, e->dip_port),
-		                             .remote = remote_end_of(a, e),
-		                             .as_is = flow_entry_is_as_is(e),
-		                             .protocol = flow_entry_protocol(e),
-		                             .direction = (uint8_t)direction_of(e),
-		                             .idle_s = flow_entry_idle_s(&a->flows, e) };
-	text_copy(c->state, sizeof c->state, flow_state_name(flow_entry_state(e)));
+	const char *state = flow_state_name(flow_entry_state(e));
+	if (s->request.state[0] != '\0' && !connection_state_matches(s->request.state, state))
+		return false;
+	const struct listed_connection offered = { .vip = end_of(a, e->vip, e->vip_port),
+		                                       .dip = end_of(a, e->dip, e->dip_port),
+		                                       .remote = remote_end_of(a, e),
+		                                       .protocol = flow_entry_protocol(e),
+		                                       .direction = (uint8_t)direction_of(e),
+		                                       .phase = closing_is_open(e) ? CONNECTION_OPEN : CONNECTION_CLOSED };
+	struct listed_connection *c = connection_page_offer(&s->reply, &s->request, &offered);
+	if (c == nullptr)
+		return false;
+	const uint32_t began_s = a->flows.began_s[e - a->flows.entries];
+	c->as_is = flow_entry_is_as_is(e);
+	c->idle_s = flow_entry_idle_s(&a->flows, e);
+	c->age_s = a->flows.now_s - (began_s & ~FLOW_BEGAN_EARLIER);
+	c->is_age_exact = (began_s & FLOW_BEGAN_EARLIER) == 0;
+	if (c->age_s < c->idle_s)
+		c->age_s = c->idle_s;
+	text_copy(c->state, sizeof c->state, state);
 	c->remote_at_vm.addr = self_call_is_flow(a, e) ? c->vip.addr : c->remote.addr;
 	c->remote_at_vm.port = be16_to(flow_entry_port_at_vm(e));
 	if (c->direction == CONNECTION_INBOUND && agent_config_is_machine(a->config, e->dip))
 		apply_machine_view(a, s, e, c);
+	return true;
 }
 
 // ---- the scan ----
@@ -188,17 +202,11 @@ static bool scan_records(struct agent *a, struct connection_scan *s, const struc
 	return true;
 }
 
-static void take_flow(struct agent *a, struct connection_scan *s, struct flow_entry *e)
+static void close_flow(struct agent *a, struct connection_scan *s, struct flow_entry *e)
 {
-	if (s->request.action != CONNECTIONS_LIST) {
-		s->reply.n_closed += closing_is_open(e);
-		if (closing_is_open(e) && s->request.action == CONNECTIONS_CLOSE)
-			closing_close_flow(a, e);
-	} else if (s->reply.n_items < s->request.limit) {
-		list_flow(a, s, e);
-	} else {
-		s->reply.n_left_out++;
-	}
+	s->reply.n_closed += closing_is_open(e);
+	if (closing_is_open(e) && s->request.action == CONNECTIONS_CLOSE)
+		closing_close_flow(a, e);
 }
 
 // Returns true after the last flow.
@@ -206,37 +214,44 @@ static bool scan_flows(struct agent *a, struct connection_scan *s, const struct 
 {
 	const struct connections_request *r = &s->request;
 	const uint32_t end = s->at + CONNECTION_SCAN_ENTRIES;
-	const uint32_t most_items = s->reply.n_items + CONNECTION_SCAN_LISTED;
-	for (uint32_t n_matches = 0; s->at < a->flows.high_water;) {
-		if (s->at == end || n_matches == CONNECTION_SCAN_MATCHES || s->reply.n_items == most_items)
+	for (uint32_t n_matches = 0, n_listed = 0; s->at < a->flows.high_water;) {
+		if (s->at == end || n_matches == CONNECTION_SCAN_MATCHES || n_listed == CONNECTION_SCAN_LISTED)
 			return false;
 		struct flow_entry *e = &a->flows.entries[s->at++];
 		if (!flow_matches(a, r, e))
 			continue;
 		n_matches++;
-		if (is_shown(a, r, tenants, e) && !(r->is_restricted && flow_review_awaits_handover(a, e)))
-			take_flow(a, s, e);
+		if (!is_shown(a, r, tenants, e) || (r->is_restricted && flow_review_awaits_handover(a, e)))
+			continue;
+		if (r->action == CONNECTIONS_LIST)
+			n_listed += list_flow(a, s, e);
+		else
+			close_flow(a, s, e);
 	}
 	return true;
 }
 
 static void list_stick(const struct agent *a, struct connection_scan *s, const struct stick_entry *e)
 {
-	s->reply.items[s->reply.n_items++] = (struct listed_connection){ .vip = { e->key.vip, be16_to(e->vip_port) },
-		                                                             .dip = { e->key.dip, be16_to(e->dip_port) },
-		                                                             .remote.addr = e->key.client,
-		                                                             .remote_at_vm.addr = e->key.client,
-		                                                             .protocol = e->protocol,
-		                                                             .direction = CONNECTION_INBOUND,
-		                                                             .idle_s = a->flows.now_s - e->seen_s,
-		                                                             .state = "remembered" };
+	const struct listed_connection c = { .vip = { e->key.vip, be16_to(e->vip_port) },
+		                                 .dip = { e->key.dip, be16_to(e->dip_port) },
+		                                 .remote.addr = e->key.client,
+		                                 .remote_at_vm.addr = e->key.client,
+		                                 .protocol = e->protocol,
+		                                 .direction = CONNECTION_INBOUND,
+		                                 .phase = CONNECTION_REMEMBERED,
+		                                 .idle_s = a->flows.now_s - e->seen_s,
+		                                 .age_s = a->flows.now_s - e->seen_s,
+		                                 .state = "remembered" };
+	(void)connection_page_offer(&s->reply, &s->request, &c);
 }
 
 // Returns true after the last remembered client.
 static bool scan_sticks(struct agent *a, struct connection_scan *s, const struct tenant_hashes *tenants)
 {
 	const struct connections_request *r = &s->request;
-	if (r->action == CONNECTIONS_COUNT_OPEN || (r->action == CONNECTIONS_LIST && r->is_restricted))
+	const bool are_listed = !r->is_restricted && connection_state_matches(r->state, "remembered");
+	if (r->action == CONNECTIONS_COUNT_OPEN || (r->action == CONNECTIONS_LIST && !are_listed))
 		return true;
 	for (const uint32_t end = s->stick_at + CONNECTION_SCAN_MATCHES; s->stick_at < a->sticks.capacity;) {
 		if (s->stick_at == end)
@@ -248,10 +263,8 @@ static bool scan_sticks(struct agent *a, struct connection_scan *s, const struct
 			continue;
 		if (r->action == CONNECTIONS_CLOSE)
 			e->timeout_s = 0;
-		else if (s->reply.n_items < r->limit)
-			list_stick(a, s, e);
 		else
-			s->reply.n_left_out++;
+			list_stick(a, s, e);
 	}
 	return true;
 }
@@ -264,6 +277,7 @@ bool connection_scan_slice(struct agent *a, struct connection_scan *s)
 		return false;
 	count_kernel_only(a, s, &tenants);
 	s->reply.action = s->request.action;
+	s->reply.is_paged = true;
 	s->record_at = s->at = s->stick_at = 0;
 	return true;
 }

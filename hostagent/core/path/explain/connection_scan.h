@@ -21,7 +21,7 @@ struct connection_scan {
 	uint32_t record_at; // the next of the shard's records,
 	uint32_t at; // of its flows,
 	uint32_t stick_at; // and of its remembered clients
-	struct connections_reply reply; // its items have room for request.limit
+	struct connections_reply reply; // a page (connection_order.h), with room for request.limit
 };
 
 // Adds the next slice to the reply. Returns true at the end of the table, and the next call then begins another shard.

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/scope.h"
+#include "common/model/objects/connection_order.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
 #include "common/packet/headers.h"
@@ -79,6 +80,20 @@ static int read_request(struct api_call *call, const json_t *args, struct connec
 	return read_vip(call, args, r);
 }
 
+static int read_page(struct api_call *call, const json_t *args, struct connections_request *r)
+{
+	const char *state = json_get_text(args, "state");
+	const char *cursor = json_get_text(args, "cursor");
+	if (json_given(args, "state") != nullptr && !connection_state_is_known(state))
+		return api_refuse(call, "state: must be open, closed, remembered, or a flow's state such as established");
+	const size_t n_digits = strspn(cursor, "0123456789abcdef");
+	if (cursor[0] != '\0' && (n_digits != sizeof r->after - 1 || cursor[n_digits] != '\0'))
+		return api_refuse(call, "cursor: must be the `next` of the previous page");
+	text_copy(r->state, sizeof r->state, state);
+	text_copy(r->after, sizeof r->after, cursor);
+	return 0;
+}
+
 // ---- the result ----
 
 static json_t *make_protocol(uint8_t protocol)
@@ -92,12 +107,13 @@ static json_t *make_protocol(uint8_t protocol)
 static json_t *make_connection(const struct listed_connection *c)
 {
 	return json_pack(
-		"{s:o, s:s, s:o, s:i, s:o, s:i, s:o, s:i, s:o, s:i, s:b, s:s, s:I, s:s?}", "protocol",
+		"{s:o, s:s, s:o, s:i, s:o, s:i, s:o, s:i, s:o, s:i, s:b, s:s, s:I, s:I, s:b, s:s?}", "protocol",
 		make_protocol(c->protocol), "direction", c->direction == CONNECTION_INBOUND ? "inbound" : "outbound", "remote",
 		json_from_addr(&c->remote.addr), "remote_port", c->remote.port, "vip", json_from_addr(&c->vip.addr), "vip_port",
 		c->vip.port, "dip", json_from_addr(&c->dip.addr), "dip_port", c->dip.port, "remote_at_vm",
 		json_from_addr(&c->remote_at_vm.addr), "remote_port_at_vm", c->remote_at_vm.port, "as_is", c->as_is, "state",
-		c->state, "idle_s", (json_int_t)c->idle_s, "host", c->host[0] != '\0' ? c->host : nullptr);
+		c->state, "idle_s", (json_int_t)c->idle_s, "age_s", (json_int_t)c->age_s, "age_is_exact", c->is_age_exact,
+		"host", c->host[0] != '\0' ? c->host : nullptr);
 }
 
 static json_t *make_missing(const struct connections_reply *r)
@@ -108,25 +124,38 @@ static json_t *make_missing(const struct connections_reply *r)
 	return missing;
 }
 
+static json_t *make_next(const struct connections_reply *r)
+{
+	char key[CONNECTION_KEY_BYTES];
+	if (!r->is_paged || r->n_left_out == 0 || r->n_items == 0)
+		return json_null();
+	struct listed_connection last = r->items[r->n_items - 1];
+	last.phase = connection_phase_of(last.state);
+	return json_string(connection_format_key(&last, key));
+}
+
 static json_t *make_list(const struct connections_reply *r)
 {
 	json_t *connections = json_array();
 	for (uint32_t i = 0; i < r->n_items; i++)
 		json_array_append_new(connections, make_connection(&r->items[i]));
-	return json_pack("{s:o, s:I, s:I, s:I, s:I, s:o}", "connections", connections, "left_out",
-	                 (json_int_t)r->n_left_out, "kernel_only", (json_int_t)r->n_kernel_only, "hosts_answered",
-	                 (json_int_t)r->n_answered, "hosts_missing", (json_int_t)r->n_unanswered, "missing",
-	                 make_missing(r));
+	return json_pack("{s:o, s:o, s:I, s:I, s:I, s:I, s:o}", "connections", connections, "next", make_next(r),
+	                 "left_out", (json_int_t)r->n_left_out, "kernel_only", (json_int_t)r->n_kernel_only,
+	                 "hosts_answered", (json_int_t)r->n_answered, "hosts_missing", (json_int_t)r->n_unanswered,
+	                 "missing", make_missing(r));
 }
 
 static int list_connections(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct message request = { .type = MESSAGE_CONNECTIONS_REQUEST };
-	struct message reply;
-	TRY(read_request(call, args, &request.connections_request));
+	struct connections_request *r = &request.connections_request;
+	SCOPED(message_fini) struct message reply = {};
+	TRY(read_request(call, args, r));
+	TRY(read_page(call, args, r));
 	TRY(client_request(call->client, &request, MESSAGE_CONNECTIONS_REPLY, &reply, &call->err));
+	if (!reply.connections.is_paged && (r->state[0] != '\0' || r->after[0] != '\0'))
+		return error_set(&call->err, ERR_VERSION, "the leader is too old to list connections by state or in pages");
 	*ret_result = make_list(&reply.connections);
-	message_fini(&reply);
 	return 0;
 }
 
@@ -165,15 +194,16 @@ static const struct shape shapes[] = {
 	  "vip: address (or the host's outside address), vip_port: integer, dip: address, dip_port: integer, "
 	  "remote_at_vm: address (the remote as the backend sees it), remote_port_at_vm: integer, "
 	  "as_is: boolean (the backend sees the VIP in place of its DIP), state: string (`remembered`: a client that "
-	  "affinity keeps), idle_s: integer, "
+	  "affinity keeps), idle_s: integer, age_s: integer, "
+	  "age_is_exact: boolean (otherwise it may be older, as after a restart of its agent or a move), "
 	  "host: string|null}",
 	  "A connection through a VIP." },
 	{ "ConnectionList",
-	  "{connections: [Connection], left_out: integer (further connections that match), "
+	  "{connections: [Connection], next: string|null, left_out: integer (further connections that match), "
 	  "kernel_only: integer (single UDP queries of any client, which a shared uplink counts but does not list), "
 	  "hosts_answered: integer, hosts_missing: integer (hosts whose connections are neither listed nor counted), "
 	  "missing: [{host: string, reason: string}] (up to 32 of them)}",
-	  "The connections that match, in the order of VIPs and DIPs." },
+	  "A page of the connections that match, with the open ones first. It is incomplete unless `hosts_missing` is 0." },
 	{ "ClosedConnections",
 	  "{result: 'closed'|'unchanged', dry_run?: boolean, closed: integer, hosts_answered: integer, "
 	  "hosts_missing: integer (hosts that may have kept their connections), "
@@ -189,12 +219,14 @@ static const struct shape shapes[] = {
 		ARG("protocol", ARG_TEXT, place, "tcp, udp, icmp, icmp6 or a number."),       \
 		ARG("direction", ARG_WORD, place, "Only this direction.", .shape = "'inbound'|'outbound'")
 
+static_assert(PAGE_ITEMS_MAX <= CONNECTIONS_MAX, "a page fits into a reply");
+
 static const struct operation operations[] = {
 	{ "connection.list", "GET", "/v1/connections", "List connections",
 	  "Asks the hosts for their inbound and SNAT connections. A tenant gets those of its VIPs.",
 	  ARGUMENTS(ARGS_FILTER(IN_QUERY),
-	            ARG("limit", ARG_NUMBER, IN_QUERY, "The largest number of connections. The default is 100.", .least = 1,
-	                .most = CONNECTIONS_MAX)),
+	            ARG("state", ARG_TEXT, IN_QUERY, "open, closed, remembered, or a flow's state such as established."),
+	            ARGS_PAGE),
 	  .result = "ConnectionList", .run = list_connections },
 	{ "connection.close", "POST", "/v1/connections/close", "Close connections",
 	  "Both ends of a TCP connection get a reset, and other flows are removed. The backends forget these clients' "

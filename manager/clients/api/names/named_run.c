@@ -156,6 +156,8 @@ static json_t *merge_results(json_t *ip4, json_t *ip6)
 			json_object_set(merged, key, value);
 		else if (strcmp(key, "left_out") == 0 || strcmp(key, "kernel_only") == 0)
 			json_integer_set(own, json_integer_value(own) + json_integer_value(value));
+		else if (strcmp(key, "hosts_missing") == 0 && json_integer_value(value) > json_integer_value(own))
+			json_object_set(merged, key, value);
 		else
 			for (size_t i = 0; i < json_array_size(value); i++)
 				if (strcmp(key, "items") == 0 || !has_item(own, json_array_get(value, i)))
@@ -189,7 +191,8 @@ static int run_both(const struct operation *op, struct api_call *call, json_t *a
 	else if (cursor[1] != '\0')
 		json_object_set_new(args6, "cursor", json_string(cursor + 1));
 	const uint64_t etag = call->etag;
-	const size_t n_items = json_array_size(json_object_get(ip4, "items"));
+	const size_t n_items =
+		json_array_size(json_object_get(ip4, "items")) + json_array_size(json_object_get(ip4, "connections"));
 	if (n_items > 0 && json_given(args4, "limit") != nullptr) {
 		json_object_set_new(args6, "limit", json_integer((json_int_t)(json_get_number(args4, "limit") - n_items)));
 		if (json_get_number(args6, "limit") == 0 && json_given(ip4, "next") == nullptr)

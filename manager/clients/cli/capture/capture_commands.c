@@ -42,6 +42,7 @@ struct capture_view {
 	FILE *file;
 	bool is_live; // packets are written as they arrive
 	bool is_failed;
+	bool misses_node; // the leader has lost one
 	struct error err; // the error that ended the capture
 	uint32_t snaplen;
 	struct pcapng writer;
@@ -170,6 +171,7 @@ static bool on_reply(struct capture_reply *r, void *user)
 	}
 	const uint64_t n_lost = source->n_lost_by_ended + r->n_lost;
 	source->n_lost = n_lost > source->n_lost ? n_lost : source->n_lost;
+	v->misses_node |= r->is_cut_off;
 	if (r->ended[0] != '\0') {
 		memcpy(source->ended, r->ended, sizeof source->ended);
 		source->n_lost_by_ended = n_lost;
@@ -363,7 +365,9 @@ static enum status run_capture(struct cli *cli, struct capture_view *v, const st
 		cli_complain("capture: %s", v->err.text);
 		return STATUS_REFUSED;
 	}
-	return code == 0 ? STATUS_DONE : cli_report(&err);
+	if (code != 0)
+		return cli_report(&err);
+	return v->misses_node ? STATUS_UNREACHABLE : STATUS_DONE;
 }
 
 static enum status capture_packets(struct cli *cli, const char *operand)

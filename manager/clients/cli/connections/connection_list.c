@@ -1,6 +1,8 @@
 // anantactl connection list and close: the connections that the hosts track.
 #include "manager/clients/cli/connections/connection_list.h"
 
+#include <sys/param.h>
+
 #include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/shared_rows.h"
@@ -38,39 +40,88 @@ static void print_missing_hosts(const json_t *result, const char *fate)
 		             n_unnamed == 1 ? "" : "s", fate);
 }
 
-static void print_omissions(const json_t *result)
+static void add_row(struct table *t, const json_t *c)
 {
-	const unsigned long long n_left_out = json_get_number(result, "left_out");
-	const unsigned long long n_kernel_only = json_get_number(result, "kernel_only");
-	fflush(stdout);
-	if (n_left_out > 0)
-		cli_complain("%llu more left out; narrow the filter, or raise --limit", n_left_out);
-	if (n_kernel_only > 0)
-		cli_complain("%llu single UDP queries of any client are only in the kernel, and not listed", n_kernel_only);
-	print_missing_hosts(result, "are missing");
+	char age[24];
+	char idle[24];
+	text_format(age, sizeof age, "%llus%s", (unsigned long long)json_get_number(c, "age_s"),
+	            json_get_flag(c, "age_is_exact") ? "" : "+");
+	text_format(idle, sizeof idle, "%llus", (unsigned long long)json_get_number(c, "idle_s"));
+	table_add(t, json_get_text(c, "protocol"));
+	table_add(t, json_get_text(c, "direction"));
+	table_add(t, format_end(c, "remote", "remote_port"));
+	table_add(t, format_end(c, "vip", "vip_port"));
+	table_add(t, format_end(c, "dip", "dip_port"));
+	table_add(t, json_get_text(c, "state"));
+	table_add(t, age);
+	table_add(t, idle);
+	table_add(t, json_get_text(c, "host"));
+	add_backend_view(t, c);
 }
 
-static void print_connections(const json_t *result)
+// Makes the page's counts those of the whole list. A host that is missing from any page is missing from the list.
+static void add_counts(json_t *list, json_t *page)
 {
-	const json_t *connections = json_object_get(result, "connections");
-	struct table *t = table_create("PROTOCOL DIRECTION REMOTE VIP BACKEND STATE <IDLE HOST ?BACKEND-SEES");
-	for (size_t i = 0; i < json_array_size(connections); i++) {
-		char idle[24];
-		const json_t *c = json_array_get(connections, i);
-		text_format(idle, sizeof idle, "%llus", (unsigned long long)json_get_number(c, "idle_s"));
-		table_add(t, json_get_text(c, "protocol"));
-		table_add(t, json_get_text(c, "direction"));
-		table_add(t, format_end(c, "remote", "remote_port"));
-		table_add(t, format_end(c, "vip", "vip_port"));
-		table_add(t, format_end(c, "dip", "dip_port"));
-		table_add(t, json_get_text(c, "state"));
-		table_add(t, idle);
-		table_add(t, json_get_text(c, "host"));
-		add_backend_view(t, c);
+	const bool misses_more = json_get_number(page, "hosts_missing") > json_get_number(list, "hosts_missing");
+	const char *key;
+	json_t *value;
+	json_object_foreach(page, key, value)
+	{
+		const bool is_of_hosts = strstr(key, "hosts_") == key || strcmp(key, "missing") == 0;
+		const bool is_latest = strcmp(key, "next") == 0 || strcmp(key, "left_out") == 0;
+		if (json_object_get(list, key) == nullptr || is_latest || (is_of_hosts && misses_more))
+			json_object_set(list, key, value);
 	}
-	table_print(t, stdout);
+}
+
+// Fetches pages until the list ends or has `limit` connections. They go into the table, or else into `list`.
+static enum status fetch_pages(struct cli *cli, uint64_t limit, struct table *t, json_t *list)
+{
+	do {
+		json_auto_t *page = nullptr;
+		json_object_set_new(cli->args, "limit", json_integer((json_int_t)MIN(limit, PAGE_ITEMS_MAX)));
+		const enum status status = cli_perform(cli, "connection.list", &page);
+		if (page == nullptr)
+			return status;
+		json_t *connections = json_object_get(page, "connections");
+		for (size_t i = 0; t != nullptr && i < json_array_size(connections); i++)
+			add_row(t, json_array_get(connections, i));
+		if (t == nullptr)
+			json_array_extend(json_object_get(list, "connections"), connections);
+		limit -= MIN(limit, json_array_size(connections));
+		add_counts(list, page);
+		json_object_set(cli->args, "cursor", json_object_get(page, "next"));
+	} while (limit > 0 && json_given(list, "next") != nullptr);
+	return STATUS_DONE;
+}
+
+static enum status list_connections(struct cli *cli, const char *operand)
+{
+	const uint64_t limit = json_get_number(cli->args, "limit");
+	json_auto_t *list = json_pack("{s:[]}", "connections");
+	struct table *t = table_create("PROTOCOL DIRECTION REMOTE VIP BACKEND STATE <AGE <IDLE HOST ?BACKEND-SEES");
+	const enum status status =
+		fetch_pages(cli, limit != 0 ? limit : UINT64_MAX, cli->options->is_json ? nullptr : t, list);
+	if (status == STATUS_DONE && cli->options->is_json)
+		cli_print_json(json_incref(list));
+	else if (status == STATUS_DONE)
+		table_print(t, stdout);
 	table_destroy(t);
-	print_omissions(result);
+	if (status != STATUS_DONE)
+		return status;
+	const unsigned long long n_left_out = json_get_number(list, "left_out");
+	const unsigned long long n_kernel_only = json_get_number(list, "kernel_only");
+	const bool is_cut_unasked =
+		n_left_out > 0 && json_given(list, "next") == nullptr && (limit == 0 || limit > PAGE_ITEMS_MAX);
+	fflush(stdout);
+	if (is_cut_unasked)
+		cli_complain("warning: %llu more left out, because the leader cannot list them; narrow the filter", n_left_out);
+	else if (n_left_out > 0 && !cli->options->is_json)
+		cli_complain("%llu more left out; narrow the filter, or raise --limit", n_left_out);
+	if (n_kernel_only > 0 && !cli->options->is_json)
+		cli_complain("%llu single UDP queries of any client are only in the kernel, and not listed", n_kernel_only);
+	print_missing_hosts(list, "are missing");
+	return is_cut_unasked || json_get_number(list, "hosts_missing") > 0 ? STATUS_UNREACHABLE : STATUS_DONE;
 }
 
 enum status connection_close_report(const struct cli *cli, const json_t *result)
@@ -111,11 +162,13 @@ static enum status close_connections(struct cli *cli, const char *operand)
 
 const struct command connection_list_commands[] = {
 	{ "connection", "list", READS, TOPIC_OBSERVE,
-	  "list inbound and SNAT connections, with their backend, state and idle time",
-	  "connection list --vip 203.0.113.10:80", .operation = "connection.list", .print = print_connections,
+	  "list inbound and SNAT connections, with their backend, state and age; open ones come first",
+	  "connection list --vip 203.0.113.10:80", .operation = "connection.list", .run = list_connections,
 	  .refuses_empty_values = true,
 	  OPTIONS(OPTIONS_FILTER(OPTIONAL),
-	          OPTION("--limit", "N", VALUE_NUMBER, "the most to list: 100 by default, at most 1,000")) },
+	          OPTION("--state", "STATE", VALUE_TEXT, "only open, closed or remembered ones, or those in a state of the list",
+	                 .words = "open|closed|established|remembered"),
+	          OPTION("--limit", "N", VALUE_LIMIT, "list only the first N")) },
 	{ "connection", "close", CHANGES, TOPIC_OBSERVE, "close connections, with a reset to both ends",
 	  "connection close --dip 10.1.1.11", .operation = "connection.close", .run = close_connections,
 	  OPTIONS(OPTIONS_FILTER(ONE_OF),

@@ -1,5 +1,7 @@
 // anantactl fastpath ...: the switch of the cluster and of each VIP, and what comes of it.
+#include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/cli/shell/ack_wait.h"
+#include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/fastpath/fastpath_show.h"
@@ -100,11 +102,16 @@ static enum status show_fastpath(struct cli *cli, const char *operand)
 	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
 	if (status == STATUS_DONE)
 		status = cli_list_nodes(cli, ROLE_NONE, DETAIL_NONZERO);
-	if (status == STATUS_DONE && cli->options->is_json)
+	if (status != STATUS_DONE)
+		return status;
+	if (cli->options->is_json)
 		cli_print_json(fastpath_show_json(state, nodes));
-	else if (status == STATUS_DONE)
+	else
 		fastpath_show_text(state, nodes);
-	return status;
+	uint32_t n_missing = 0;
+	for (uint32_t i = 0; i < nodes->n; i++)
+		n_missing += node_is_unreachable(&nodes->items[i]);
+	return cli_report_missing(n_missing, "node");
 }
 
 // clang-format off

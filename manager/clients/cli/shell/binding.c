@@ -262,10 +262,16 @@ enum status cli_show(struct cli *cli, const char *operation)
 		table_print_rows(cli->command->columns, json_incref(shown));
 	else
 		cli->command->print(shown);
-	const unsigned n_missing = is_page ? (unsigned)json_get_number(result, "hosts_missing") : 0;
-	if (n_missing > 0)
-		cli_complain("warning: the counts of %u host%s are missing", n_missing, n_missing == 1 ? "" : "s");
-	return STATUS_DONE;
+	return cli_report_missing(is_page ? (uint32_t)json_get_number(result, "hosts_missing") : 0, "host");
+}
+
+enum status cli_report_missing(uint32_t n, const char *noun)
+{
+	if (n == 0)
+		return STATUS_DONE;
+	fflush(stdout);
+	cli_complain("warning: the counts of %u %s%s are missing", n, noun, n == 1 ? "" : "s");
+	return STATUS_UNREACHABLE;
 }
 
 enum status binding_run(struct cli *cli)

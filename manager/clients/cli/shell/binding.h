@@ -26,6 +26,9 @@ enum status cli_report_argument(const struct cli *cli, struct error *err);
 // page, it prints the page's items.
 enum status cli_show(struct cli *cli, const char *operation);
 
+// Ends a command that has printed sums over nodes. If `n` of those have not answered, it warns and fails.
+enum status cli_report_missing(uint32_t n, const char *noun);
+
 // Sets an argument to the items of "a,b", unless `text` is NULL.
 void cli_put_list(json_t *args, const char *argument, const char *text);
 

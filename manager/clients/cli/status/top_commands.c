@@ -3,7 +3,8 @@
 #include <unistd.h>
 
 #include "common/io/os/clock.h"
-#include "manager/clients/cli/shell/call.h"
+#include "common/model/node_state.h"
+#include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/table.h"
 #include "manager/clients/rpc/traffic_fetch.h"
 #include "manager/clients/api/facts/traffic_rates.h"
@@ -15,6 +16,7 @@ _Static_assert(ROWS_MAX <= TRAFFIC_ASK_VIPS_MAX, "one request names all VIPs of 
 
 struct host_counts {
 	bool is_off; // for one mux
+	uint32_t n_silent; // in the last reading
 	struct traffic_reading before;
 	struct traffic_reading after;
 };
@@ -26,6 +28,7 @@ static int read_hosts(struct cli *cli, struct traffic_ask ask, struct host_count
 	hosts->before = hosts->after;
 	hosts->after = (struct traffic_reading){ .at_ms = clock_ms(CLOCK_MONOTONIC) };
 	const int code = traffic_fetch_rows(cli->client, &cli->state, &reader, err);
+	hosts->n_silent = reader.n_silent;
 	traffic_reading_sort(&hosts->after);
 	return code;
 }
@@ -39,6 +42,7 @@ static enum status update_host_counts(struct cli *cli, const json_t *loads, stru
 	const struct traffic_ask ask = { .n_vips = n < ROWS_MAX ? n : ROWS_MAX, .vips = vips };
 	if (ask.n_vips == 0 || hosts->is_off) {
 		traffic_reading_fini(&hosts->after);
+		hosts->n_silent = 0;
 		return STATUS_DONE;
 	}
 	for (uint32_t i = 0; i < ask.n_vips; i++)
@@ -126,8 +130,15 @@ static enum status show_once(struct cli *cli, const char *mux, struct host_count
 	status = update_host_counts(cli, json_object_get(result, "vips"), hosts);
 	if (status == STATUS_DONE)
 		print_result(cli, result, hosts, is_live);
+	const json_t *muxes = json_object_get(result, "muxes");
+	uint32_t n_missing = hosts->n_silent;
+	for (size_t i = 0; i < json_array_size(muxes); i++)
+		n_missing += node_state_is_unreachable(node_state_parse(json_get_text(json_array_get(muxes, i), "state")));
 	json_decref(result);
-	return status;
+	if (status != STATUS_DONE)
+		return status;
+	status = cli_report_missing(n_missing, "node");
+	return is_live ? STATUS_DONE : status;
 }
 
 static enum status show_top(struct cli *cli, const char *operand)

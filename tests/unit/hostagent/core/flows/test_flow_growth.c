@@ -135,6 +135,7 @@ START_TEST(without_memory_the_table_is_full_until_there_is_some)
 	open_flows(CAPACITY, false, at_s(1000));
 	expect_flows(2 * STEP);
 	ck_assert(flow_table_is_full(&table));
+	ck_assert_uint_eq(flow_table_room(&table), 2 * STEP);
 	ck_assert_int_eq(truncate(path, (off_t)flow_table_persistent_bytes(CAPACITY)), 0);
 	open_flows(CAPACITY, false, mono_add_us(at_s(1000), FLOW_GROWTH_RETRY_US));
 	expect_flows(CAPACITY);

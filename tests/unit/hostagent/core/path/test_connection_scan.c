@@ -1,5 +1,8 @@
 // The connections that an agent lists: both tuples, the filters, the limit, the slices and the tenants.
 #include "common/base/memory.h"
+#include "common/model/objects/connection_order.h"
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/explain/connection_scan.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
@@ -184,7 +187,8 @@ START_TEST(a_large_table_is_read_in_slices_and_the_connections_beyond_the_limit_
 	ck_assert_uint_eq(n_slices, 4);
 	ck_assert_uint_eq(count((struct connections_request){ 0 }), n);
 	ck_assert_uint_eq(n_slices, n / CONNECTION_SCAN_MATCHES);
-	const struct connections_reply reply = scan((struct connections_request){ .limit = CONNECTIONS_MAX });
+	struct connections_reply reply = scan((struct connections_request){ .limit = CONNECTIONS_MAX });
+	connection_page_sort(&reply);
 	ck_assert(reply.n_items == CONNECTIONS_MAX && reply.n_left_out == n - CONNECTIONS_MAX);
 	ck_assert_uint_eq(n_slices, n / CONNECTION_SCAN_MATCHES + CONNECTIONS_MAX / CONNECTION_SCAN_LISTED);
 	for (uint32_t i = 0; i < CONNECTIONS_MAX; i++)
@@ -230,7 +234,84 @@ START_TEST(a_tenant_gets_no_connection_of_a_dip_that_has_changed_its_owner)
 	}
 }
 
-SUITE_MAIN("connection scan", a_connection_has_both_tuples_its_state_and_its_idle_time,
+START_TEST(pages_have_each_connection_once_and_the_closed_ones_last)
+{
+	enum { N = 700, N_CLOSED = 200, LIMIT = 64 };
+	IN_BOTH_FAMILIES
+	{
+		bool is_seen[N] = {};
+		struct connections_request request = { .limit = LIMIT };
+		for (uint32_t i = 0; i < N; i++) {
+			open_from(CLIENT, (uint16_t)(4000 + i * 263 % N), VIP, VM0);
+			agent_flow_change_state(&f.agent, &f.agent.flows.entries[i], i < N_CLOSED ? FLOW_CLOSED : FLOW_ESTABLISHED);
+		}
+		for (uint32_t n = 0; n < N;) {
+			struct connections_reply page = scan(request);
+			connection_page_sort(&page);
+			ck_assert_uint_eq(n + page.n_items + page.n_left_out, N);
+			for (uint32_t i = 0; i < page.n_items; i++, n++) {
+				ck_assert(!is_seen[items[i].remote.port - 4000]);
+				is_seen[items[i].remote.port - 4000] = true;
+				ck_assert_str_eq(items[i].state, n < N - N_CLOSED ? "established" : "closed");
+			}
+			connection_format_key(&items[page.n_items - 1], request.after);
+		}
+		ck_assert_uint_eq(count((struct connections_request){ .state = "closed" }), N_CLOSED);
+		ck_assert_uint_eq(count((struct connections_request){ .state = "open" }), N - N_CLOSED);
+		ck_assert_uint_eq(count((struct connections_request){ .state = "syn" }), 0);
+	}
+}
+END_TEST
+
+START_TEST(the_age_of_a_connection_is_a_lower_bound_after_a_restart)
+{
+	begin(false, 1024);
+	open_from(CLIENT, 4000, VIP, VM0);
+	fixture_pass(&f, 7);
+	open_from(CLIENT, 4000, VIP, VM0);
+	fixture_pass(&f, 2);
+	struct listed_connection c = find_at(VIP);
+	ck_assert(c.age_s == 9 && c.idle_s == 2 && c.is_age_exact);
+	agent_use_flows(&f.agent, &(struct flow_table[]){ f.agent.flows }[0]);
+	fixture_pass(&f, 3);
+	c = find_at(VIP);
+	ck_assert(c.age_s == 5 && !c.is_age_exact);
+	fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(the_leader_and_the_agents_agree_on_every_state)
+{
+	for (enum flow_state s = FLOW_FREE + 1; s < FLOW_STATE_COUNT; s++) {
+		ck_assert(connection_state_is_known(flow_state_name(s)));
+		ck_assert_int_eq(connection_phase_of(flow_state_name(s)) == CONNECTION_CLOSED, flow_state_is_over(s));
+	}
+}
+END_TEST
+
+// As when state_dir is full.
+START_TEST(closed_connections_give_way_in_a_table_that_cannot_grow)
+{
+	enum { USABLE = 128 };
+	begin(false, 1024);
+	flow_table_set_usable(&f.agent.flows, USABLE);
+	f.agent.flows.cannot_grow = true;
+	agent_flows_follow_reserve(&f.agent);
+	for (uint16_t port = 4000; port < 4000 + 4 * USABLE; port++) {
+		open_from(CLIENT, port, VIP, VM0);
+		for (struct flow_entry *e = f.agent.flows.entries; e < f.agent.flows.entries + USABLE; e++)
+			if (e->state == FLOW_SYN)
+				agent_flow_change_state(&f.agent, e, FLOW_CLOSED);
+	}
+	ck_assert_uint_eq(f.agent.counters.drops[DROP_FLOW_TABLE_FULL], 0);
+	fixture_fini(&f);
+}
+END_TEST
+
+SUITE_MAIN("connection scan", pages_have_each_connection_once_and_the_closed_ones_last,
+           the_age_of_a_connection_is_a_lower_bound_after_a_restart, the_leader_and_the_agents_agree_on_every_state,
+           closed_connections_give_way_in_a_table_that_cannot_grow,
+           a_connection_has_both_tuples_its_state_and_its_idle_time,
            a_backend_may_see_the_vip_as_its_own_address_or_as_its_client,
            each_filter_selects_among_inbound_and_outbound_connections,
            passed_and_untranslated_flows_are_neither_listed_nor_counted,

@@ -84,7 +84,7 @@ START_TEST(a_host_speaks_only_for_its_own_dips_and_within_the_limit)
 	ck_assert(query.reply.n_items == 2 && query.reply.n_left_out == 1);
 	ck_assert_str_eq(query.reply.items[0].host, "host1");
 	const struct sight sight = sight_for(SHOP);
-	ck_assert_uint_eq(connection_query_for_host(&query, &sight).limit, 0);
+	ck_assert_uint_eq(strlen(connection_query_for_host(&query, &sight).before), CONNECTION_KEY_BYTES - 1);
 	end();
 }
 
