@@ -104,11 +104,14 @@ enum message_type {
 	MESSAGE_CONNECTIONS_REPLY,
 	MESSAGE_OWNER_REPORTS, // agent to leader: where backends have moved flows; not answered
 	MESSAGE_CLOSE_REQUEST, // to the leader; answered by a CONNECTIONS_REPLY
+	MESSAGE_SAVED_STATE_REQUEST, // to the leader, and from it to a node of a lost site
+	MESSAGE_SAVED_STATE_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
 
 #define CLUSTER_COUNTERS_MAX 256 // of a manager. manager/io/server/queues.c does not compile if they do not fit
+constexpr size_t BACKUPS_DIR_BYTES = 1024 + sizeof "-backups";
 
 struct snat_destination {
 	struct ip_addr addr;
@@ -344,6 +347,17 @@ struct cluster_reply {
 	uint32_t n_rivals;
 	struct rival rivals[RIVALS_MAX];
 	struct log_report log;
+	char backups_dir[BACKUPS_DIR_BYTES]; // on the manager's machine
+};
+
+// A part of the state that a mux or agent has kept of a lost site (manager/io/backups/saved_states.h).
+struct saved_state {
+	uint64_t cluster_id; // of a request: the lost site
+	uint32_t node_idx; // the leader numbers the nodes as they come
+	uint32_t n_nodes; // of the leader's reply, like the next two
+	enum node_role role; // ROLE_NONE: that node has not come yet, or is gone
+	char name[NAME_BYTES];
+	struct state_part part; // a request has only its number
 };
 
 enum repair_step {
@@ -520,6 +534,7 @@ struct message {
 			struct cluster_reply sender; // a manager describes itself. With id 0 it has at most the sender's clocks
 		};
 		struct repair_request repair;
+		struct saved_state saved_state;
 		struct vip_move vip_move;
 		struct dip_sample sample; // SAMPLE_REQUEST, SAMPLE_REPORT
 		uint64_t transfer_to; // TRANSFER_REQUEST: a replica, or 0 for any

@@ -256,6 +256,15 @@ groups:
           description: >-
             Changes fail once most managers' disks are full. Free some space, and it recovers by itself. `anantactl cluster status` shows all.
 
+      - alert: AnantaBackupsFailing
+        expr: max by (manager) (ananta_manager_backup_failing) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: Ananta manager {{ $labels.manager }} cannot write its backups
+          description: >-
+            Its log has the cause, as `backup-failed`. `anantactl cluster backups` lists those that it has.
+
       - alert: AnantaVipAway
         expr: max by (vip) (ananta_vip_away) * on (vip) group_left (name, tenant) vip:ananta_vip_info:one > 0
         for: 30s

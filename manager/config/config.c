@@ -119,6 +119,25 @@ static void read_audit(struct json_reader *r, struct manager_config *c)
 	json_reader_bool_or(r, "syslog", &c->audit.uses_syslog);
 }
 
+static void read_backups(struct json_reader *r, struct manager_config *c)
+{
+	c->backups.max_mb = read_u32_or(r, "max_mb", 1, 1u << 20, c->backups.max_mb);
+	c->backups.is_default_dir = !json_reader_has(r, "dir");
+	json_reader_string_or(r, "dir", c->backups.dir, sizeof c->backups.dir);
+	if (r->err->code == 0 && c->backups.dir[0] != '/')
+		json_reader_fail(r, "dir", "must be an absolute path");
+}
+
+static void set_default_backups(struct manager_config *c)
+{
+	int n = (int)strlen(c->data_dir);
+	while (n > 1 && c->data_dir[n - 1] == '/')
+		n--;
+	text_format(c->backups.dir, sizeof c->backups.dir, "%.*s-backups", n, c->data_dir);
+	c->backups.is_default_dir = true;
+	c->backups.max_mb = 4096;
+}
+
 static void read_block(struct json_reader *r, const char *name,
                        void (*read)(struct json_reader *r, struct manager_config *c), struct manager_config *c)
 {
@@ -150,6 +169,8 @@ int manager_config_read(json_t *root, struct manager_config *ret_config, struct 
 	json_reader_string_or(&r, "tls", c.tls_dir, sizeof c.tls_dir);
 	read_block(&r, "issuer", read_issuer, &c);
 	read_block(&r, "audit", read_audit, &c);
+	set_default_backups(&c);
+	read_block(&r, "backups", read_backups, &c);
 	if (err->code == 0 && manager_config_lookup(&c, c.id) == NULL)
 		json_reader_fail(&r, "id", "%llu is not among the replicas of \"cluster\"", (unsigned long long)c.id);
 	int code = json_reader_finish(&r);

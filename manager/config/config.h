@@ -4,7 +4,8 @@
 //     "cluster": [ { "id": 1, "api": "10.0.0.11:7400", "raft": "10.0.0.11:7401" }, ... ],
 //     "heartbeat_ms": 50, "election_ms": 500, "tls": "/etc/ananta/tls",
 //     "issuer": { "dir": "/etc/ananta/issuer", "life_s": 604800, "grace_s": 3888000, "share": false },
-//     "audit": { "max_mb": 256, "max_days": 90, "file": "/var/log/ananta/audit.jsonl", "syslog": false } }
+//     "audit": { "max_mb": 256, "max_days": 90, "file": "/var/log/ananta/audit.jsonl", "syslog": false },
+//     "backups": { "dir": "/var/lib/ananta/manager-backups", "max_mb": 4096 } }
 //
 // `cluster` is what a new cluster begins with, the same on every replica; who joins later lists itself and some of the others. `tls` is the directory of its certificate. The fields behind `cluster` may be left out.
 #pragma once
@@ -34,6 +35,11 @@ struct manager_config {
 	struct issuer issuer;
 	bool shares_issuer; // with managers that join by a token
 	struct audit_config audit;
+	struct {
+		char dir[BACKUPS_DIR_BYTES];
+		bool is_default_dir; // data_dir with "-backups" appended, so that a loss of data_dir spares it
+		uint32_t max_mb;
+	} backups;
 	// From the record of `init` or `join` beside the file:
 	bool is_of_site;
 	bool may_found; // `init` has begun on this machine, and has not made the site yet

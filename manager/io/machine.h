@@ -58,6 +58,7 @@ struct machine {
 	struct log_stamps stamps;
 	struct clock_record clock;
 	bool is_backing_up; // or making a digest; the server sets it
+	uint32_t n_saving; // views that wait to become the manager's own backups
 	uint32_t n_views; // that the server holds of the state or its parts
 	struct machine_load load;
 	struct machine_backup backup;
@@ -72,6 +73,7 @@ struct machine {
 	void (*on_applied)(const struct change_list *changes, const struct apply_result *result, void *user);
 	void (*on_authored)(const struct authored_command *done, void *user);
 	void (*on_adopted)(const struct lineage *former, void *user); // a backup has become the state. May be NULL
+	void (*on_raising)(void *user); // the next command asks for a higher schema. May be NULL
 	void (*on_restored)(void *user); // everything may have changed
 	void *user;
 };

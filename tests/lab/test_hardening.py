@@ -105,6 +105,7 @@ class Setup(unittest.TestCase):
             lines = output_of("unshare", "--mount", "sh", "-ec", f"exec 2>&1; mount -t tmpfs tmpfs /sys; {self.SCRIPT}", "sh",
                               shell, f"{REPOSITORY}/deploy/systemd/setup", json.dumps({"state_dir": state})).splitlines()
             self.assertLessEqual({"runs: 2", state, f'BindPaths=-"{state.replace("%", "%%")}"', 'InaccessiblePaths=-"/run/raft"'}, set(lines))
+            self.assertIn('InaccessiblePaths=-"/run/raft-backups"', lines)
             self.assertEqual([line for line in lines if "another configuration" in line], lines[-1:])
 
     def test_root_hands_over_nothing_by_a_path_that_others_can_change(self):
@@ -114,7 +115,8 @@ class Setup(unittest.TestCase):
             umask 022; chmod 755 /run; cd /run; cp "$1" ananta-manager-setup; mkdir /etc/ananta raft app; touch raft/log secret; chown 4242 app
             file=/etc/ananta/manager.json; echo '{"data_dir": "/run/raft"}' > $file
         """
-        for change, given in (("true", ["raft", "raft/log"]), ("ln secret raft/more", ["raft", "raft/log"]), ("chown 4242 $file", []),
+        own = ["raft", "raft/log", "raft-backups"]
+        for change, given in (("true", own), ("ln secret raft/more", own), ("chown 4242 $file", []),
                               ("chmod g+w /etc/ananta", []), ("mv $file app; ln -s /run/app/manager.json $file", [])):
             script = f"{start} {change}; sh ananta-manager-setup prepare; echo given:; find * -user ananta-manager"
             said, _, found = output_of("unshare", "--mount", "dash", "-ec", script, "sh", f"{REPOSITORY}/deploy/systemd/setup").partition("given:")

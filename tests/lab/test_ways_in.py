@@ -29,7 +29,7 @@ WEB = "192.0.2.240"  # the VIP of the way for a few servers
 EXPORTER = "docs/reference/exporter.md"
 # These pages serve all kinds of sites. They begin with the sections of the way for a few servers.
 SECTIONS_FOR_SERVERS = {
-    "recovery": ("Keep two things elsewhere", "Back up every day", "Replace a server", "One of two servers is lost", "Restore a site"),
+    "recovery": ("Keep two things elsewhere", "Automatic backups", "Replace a server", "One of two servers is lost", "Restore a site"),
     "maintenance": ("Reboot a server", "Remove a server"),
     "upgrading": ("Upgrade the servers",),
 }
@@ -173,9 +173,7 @@ class FewServers(OnServers):
         elsewhere = self.enterContext(tempfile.TemporaryDirectory()) + "/safe"
         page.run("mkdir")
         shutil.copytree(self.first.path("/root/safe"), elsewhere)
-        page.run("ananta-backup.timer")
-        self.assertEqual(self.first.systemctl("is-active", "ananta-backup.timer").stdout, "active\n")
-        self.assertRegex(self.first.run("find", "/var/backups", "-name", "*.ananta", "-size", "+1").stdout, r"^/var/backups/ananta-\w{3}\.ananta$")
+        self.assertIn("/var/lib/ananta/manager-backups/", page.run("cluster backups"))
 
         self.first.power_off()
         eventually(lambda: "server replace server1" in self.second.anantactl("status", check=False).stdout, "the others miss the server")

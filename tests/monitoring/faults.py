@@ -93,6 +93,7 @@ FAULTS = [
     ("a switch marks packets", {'ananta_host_drops_total{host="host1",reason="encap_ecn"}': GROWS}, ['AnantaCongestionDrops{host="host1"}']),
     ("a flow table is full", {'ananta_host_flows{host="host1"}': "901"}, ['AnantaFlowTableFull{host="host1"}']),
     ("the site has two histories", {'ananta_manager_rivals{manager="1"}': "1"}, ["AnantaSiteSplit"]),
+    ("backups fail", {'ananta_manager_backup_failing{manager="1"}': "1"}, ['AnantaBackupsFailing{manager="1"}']),
     ("a disk is full", {'ananta_manager_log_room_bytes{manager="1"}': "0"}, ['AnantaManagerDiskFull{manager="1"}']),
     ("the leader is overloaded", {'ananta_manager_queue_refused_total{manager="1",queue="changes"}': GROWS}, ['AnantaManagerOverloaded{queue="changes"}']),
     ("a certificate is refused", {'ananta_manager_refused_certificate_total{manager="1"}': GROWS}, ['AnantaCertificateRefused{manager="1"}']),

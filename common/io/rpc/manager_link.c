@@ -200,6 +200,10 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	(void)conn_message_bytes(c, &n_bytes);
 	l->n_received_bytes += n_bytes;
 	l->n_unanswered = 0;
+	if (m->type == MESSAGE_SAVED_STATE_REQUEST) { // from the leader of another site, whose term does not count
+		link_send_saved(l, m->saved_state.part.part);
+		return;
+	}
 	if (refuse_stale(l, m))
 		return;
 	if (m->type == MESSAGE_REDIRECT) {

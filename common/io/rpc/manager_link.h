@@ -69,6 +69,9 @@ NODISCARD int manager_link_create(uv_loop_t *loop, const struct manager_link_con
 // learns by itself, from its updates.
 void manager_link_learn(struct manager_link *link, const struct store *store);
 
+// Names the file of the node's saved state, which a restore may then read for what is newer than its backup.
+void manager_link_offer_saved(struct manager_link *link, const char *path);
+
 // Sets the other addresses of the subscriber's node. If they have changed, the link tells the leader.
 void manager_link_set_other_addresses(struct manager_link *link, const struct ip_prefix *addresses, uint32_t n);
 

@@ -1,6 +1,7 @@
 // Internal interface of the link to the managers. Only common/io/rpc/manager_link*.c include it.
 #pragma once
 
+#include "common/io/os/state_dir.h"
 #include "common/io/rpc/manager_link.h"
 #include "common/io/rpc/manager_list.h"
 #include "common/io/rpc/manager_sources.h"
@@ -110,6 +111,7 @@ struct manager_link {
 	uint64_t led_ms; // when the subscriber lost its last leader, or began
 	char follower[ENDPOINT_TEXT_BYTES]; // the first manager that has turned this client's search away; "": none
 	uint64_t copy_since_ms; // the first answer from a copy on the present connection; 0: none
+	char saved_path[STATE_PATH_BYTES]; // of the node's saved state; "": it has none
 };
 
 // manager_link.c
@@ -158,6 +160,10 @@ void link_on_update_part(struct manager_link *l, struct update *part);
 void link_on_bookmark(struct conn *c, uint64_t version, void *user);
 // Sends the subscription request on the present connection.
 void link_subscribe(struct manager_link *l);
+
+// manager_link_saved.c
+// Sends a part of the node's saved state on the present connection.
+void link_send_saved(struct manager_link *l, uint32_t part);
 
 // manager_link_status.c
 // Sends an agent's brief status to the leader if a report is due, or if `may_have_changed` and the status differs.

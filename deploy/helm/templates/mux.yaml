@@ -74,6 +74,7 @@ spec:
             {{- include "ananta.siteMounts" . | nindent 12 }}
             {{- include "ananta.hiddenKeys" (list "mux-tls") | nindent 12 }}
             - { name: nothing, mountPath: /var/lib/ananta/manager, readOnly: true }
+            - { name: nothing, mountPath: /var/lib/ananta/manager-backups, readOnly: true }
             {{- include "ananta.packetMounts" . | nindent 12 }}
             - { name: bird, mountPath: /run/bird }
       volumes:

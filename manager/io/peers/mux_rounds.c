@@ -232,7 +232,7 @@ static void close_for(struct node *node, int code)
 
 static void begin_update(struct node *node)
 {
-	struct mux_update *u;
+	struct mux_update *u = nullptr;
 	const int code = choose_update(node, &u);
 	if (code == ERR_NOT_FOUND)
 		object_streams_add_mux(node->peer, node_distribution(node));

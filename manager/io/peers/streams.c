@@ -249,7 +249,7 @@ static void end(struct server *s)
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "streams", s->streams->n_begun);
-	snat_stats_put(counters, n, "streams_active", s->machine.n_views);
+	snat_stats_put(counters, n, "streams_active", s->machine.n_views - s->machine.n_saving);
 	snat_stats_put(counters, n, "streams_waiting", s->streams->n_waiting);
 	snat_stats_put(counters, n, "streams_stalled", s->streams->n_stalled);
 }

@@ -6,6 +6,7 @@
 #include "common/model/schema.h"
 #include "manager/core/distribution/visibility.h"
 #include "manager/core/snat/snat_queue.h"
+#include "manager/io/backups/auto_backups.h"
 #include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
@@ -121,6 +122,8 @@ void replies_describe_cluster(const struct peer *p, struct cluster_reply *c)
 	rival_service_describe(s, c);
 	const struct sight sight = peer_sight(p);
 	text_copy(c->program_version, sizeof c->program_version, ANANTA_VERSION);
+	if (sight_is_whole(&sight))
+		text_copy(c->backups_dir, sizeof c->backups_dir, auto_backups_dir(s));
 	put_counters(s, c);
 	put_usage(&s->machine.state, c);
 	reply_filters_cluster(&sight, c);

@@ -131,7 +131,12 @@ static int evaluate_manager(const struct status_facts *facts, const struct repli
 		TRY(findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs expires in %llu day%s",
 		                 (unsigned long long)authority_days, authority_days == 1 ? "" : "s"));
 	TRY(evaluate_descriptors(&r->reply, object, f));
-	return evaluate_disk(&r->reply, object, f);
+	const uint32_t n_before = f->n;
+	TRY(evaluate_disk(&r->reply, object, f));
+	if (f->n == n_before && cluster_reply_counter(&r->reply, "backup_failing", 0) != 0)
+		return findings_add(f, FAULT_BACKUP_FAILING, 0, object, "cluster backups",
+		                    "it cannot write its backups in %.200s", r->reply.backups_dir);
+	return 0;
 }
 
 static int evaluate_leader(const struct status_facts *facts, uint32_t n_answering, struct findings *f)

@@ -89,6 +89,10 @@ void status_json_put_counts(json_t *document, const struct status_summary *s, bo
 	json_object_set_new(document, "managers",
 	                    json_pack("{s:i, s:i, s:o}", "members", (int)s->n_members, "answering", (int)s->n_answering,
 	                              "leader", s->leader != 0 ? json_integer((json_int_t)s->leader) : json_null()));
+	if (s->n_with_backup > 0)
+		json_object_set_new(
+			json_object_get(document, "managers"), "backups",
+			json_pack("{s:I, s:i}", "age_s", (json_int_t)s->backup_age_s, "managers", (int)s->n_with_backup));
 	if (!has_state) {
 		json_object_update_new(document, json_pack("{s:n, s:n, s:n}", "muxes", "hosts", "vips"));
 		return;

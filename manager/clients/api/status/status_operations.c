@@ -24,7 +24,10 @@ static const struct shape shapes[] = {
 	  "A condition that is not a fault, such as a gap in the firewall." },
 	{ "Copy", "{manager: integer, version: integer}",
 	  "There is no leader. The configuration is from this manager's copy, and the health from the live nodes." },
-	{ "ManagerCounts", "{members: integer, answering: integer, leader: integer|null}", "The managers." },
+	{ "ManagerCounts",
+	  "{members: integer, answering: integer, leader: integer|null, "
+	  "backups?: {age_s: integer (of the newest), managers: integer (that have one)}}",
+	  "The managers." },
 	{ "MuxCounts", "{known: integer, states: {*: integer}, bgp_sessions: integer, bgp_sessions_up: integer}",
 	  "The muxes by state. The BGP sessions of a mux that does not answer count as not up." },
 	{ "HostCounts", "{known: integer, states: {*: integer}}",

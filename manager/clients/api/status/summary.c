@@ -14,7 +14,7 @@ static void count(struct tally *t, const char *word, uint32_t n)
 	while (i < t->n_words && strcmp(t->words[i].word, word) != 0)
 		i++;
 	if (i == TALLY_WORDS_MAX)
-		i--;
+		text_copy(t->words[--i].word, sizeof t->words->word, "other");
 	else if (i == t->n_words)
 		text_format(t->words[t->n_words++].word, sizeof t->words[i].word, "%s", word);
 	t->words[i].n += n;
@@ -50,6 +50,9 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 		text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
 		if (r->reply.program_version[0] != '\0')
 			count(&s->versions, r->reply.program_version, 1);
+		const uint64_t age_us = cluster_reply_counter(&r->reply, "backup_age_us", UINT64_MAX);
+		if (age_us != UINT64_MAX && (s->n_with_backup++ == 0 || age_us / 1000000 < s->backup_age_s))
+			s->backup_age_s = age_us / 1000000;
 		look_at_certificate(s, r->reply.counters, r->reply.n_counters, "manager", id);
 	}
 }

@@ -5,7 +5,7 @@
 
 #define TALLY_WORDS_MAX 8
 
-// "ready": 3, "unreachable": 1; what does not fit counts as the last one.
+// "ready": 3, "unreachable": 1; if the words do not fit, the last one becomes "other".
 struct tally {
 	uint32_t n; // in all
 	uint32_t n_words;
@@ -19,6 +19,8 @@ struct status_summary {
 	uint32_t n_members;
 	uint32_t n_answering;
 	uint64_t leader; // 0: none
+	uint32_t n_with_backup; // managers
+	uint64_t backup_age_s; // of the newest among theirs
 	struct tally muxes; // by state
 	uint32_t n_announcing; // muxes
 	uint32_t n_muxes_unknown; // that do not answer, and whose BGP sessions are not known

@@ -18,6 +18,8 @@
 #include "common/model/schema.h"
 #include "common/wire/backup_file.h"
 #include "common/wire/changes.h"
+#include "manager/clients/cli/cluster/backup_list.h"
+#include "manager/clients/cli/cluster/node_states.h"
 #include "manager/clients/cli/cluster/repair_commands.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
 #include "manager/clients/cli/shell/member_names.h"
@@ -253,7 +255,7 @@ static int delete_early_vips(struct cli *cli, struct error *err)
 
 // A new cluster may be at an earlier schema than the backup, and takes nothing of a later one. One that is in service refuses the backup as it is.
 static int prepare_cluster(struct cli *cli, const struct backup_file *f, enum old_certificates choice,
-                           struct error *err)
+                           struct state_part *updated, struct error *err)
 {
 	uint32_t schema = f->summary.schema;
 	bool needs_restore = true;
@@ -272,6 +274,7 @@ static int prepare_cluster(struct cli *cli, const struct backup_file *f, enum ol
 		return err->code;
 	if (schema < f->summary.schema) // the managers will refuse the backup
 		return 0;
+	TRY(node_states_update_backup(cli, f->snapshot, f->n_snapshot, &updated->bytes, &updated->n_bytes, err));
 	TRY(old_certificates_settle(cli, choice, f->summary.cluster.cluster_id, err));
 	return has_vips ? delete_early_vips(cli, err) : 0;
 }
@@ -376,8 +379,11 @@ static int send_parts(struct cli *cli, const uint8_t *bytes, size_t n, uint64_t 
 static int restore_file(struct cli *cli, const struct backup_file *f, enum old_certificates choice,
                         uint64_t *ret_version, struct error *err)
 {
-	if (repair_found_cluster(cli, err) != 0 || prepare_cluster(cli, f, choice, err) != 0)
-		return err->code;
+	SCOPED(state_part_fini) struct state_part updated = {};
+	TRY(repair_found_cluster(cli, err));
+	TRY(prepare_cluster(cli, f, choice, &updated, err));
+	if (updated.bytes != nullptr)
+		return send_parts(cli, updated.bytes, updated.n_bytes, ret_version, err);
 	return send_parts(cli, f->snapshot, f->n_snapshot, ret_version, err);
 }
 
@@ -399,6 +405,13 @@ enum status backup_restore(struct cli *cli, const char *operand)
 	struct error err = { 0 };
 	enum status status = STATUS_USAGE;
 	enum old_certificates choice = OLD_CERTIFICATES_UNDECIDED;
+	struct stat file;
+	if (operand == nullptr || (stat(operand, &file) == 0 && S_ISDIR(file.st_mode))) {
+		(void)backup_list_print(cli, operand);
+		fflush(stdout);
+		cli_complain("cluster restore: FILE is missing; name one of the backups above, or one of your own");
+		return STATUS_USAGE;
+	}
 	if (old_certificates_read(cli->options, &choice, &err) != 0 || read_backup(operand, &f, &err) != 0)
 		cli_complain("%s", err.text);
 	else

@@ -7,6 +7,7 @@
 #include "common/tls/credentials.h"
 #include "common/model/objects/inherited.h"
 #include "common/model/schema.h"
+#include "manager/clients/cli/cluster/backup_list.h"
 #include "manager/clients/cli/cluster/repair_commands.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
 #include "manager/clients/cli/shell/ack_wait.h"
@@ -382,8 +383,11 @@ const struct command cluster_commands[] = {
 	  .run = member_transfer, OPERANDS(OPTIONAL_OPERAND("ID", VALUE_TEXT)) },
 	{ "cluster", "backup", CHANGES, TOPIC_SITE, "write the managers' whole state to a file",
 	  "cluster backup monday.ananta", .run = backup_write, OPERANDS(OPERAND("FILE", VALUE_TEXT)), OPTIONS(OPTION_YES) },
-	{ "cluster", "restore", CHANGES, TOPIC_SITE, "restore a backup into a new site", "cluster restore monday.ananta",
-	  .run = backup_restore, OPERANDS(OPERAND("FILE", VALUE_TEXT)), OPTIONS(OPTION_YES, OPTION_OLD_CERTIFICATES) },
+	{ "cluster", "backups", READS, TOPIC_SITE, "list the backups that this machine's manager has taken by itself",
+	  "cluster backups", .run = backup_list_print, OPERANDS(OPTIONAL_OPERAND("DIRECTORY", VALUE_TEXT)) },
+	{ "cluster", "restore", CHANGES, TOPIC_SITE, "restore a backup into a new site; without a file, list the backups",
+	  "cluster restore monday.ananta", .run = backup_restore, OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
+	  OPTIONS(OPTION_YES, OPTION_OLD_CERTIFICATES) },
 	{ "cluster", "inspect", READS, TOPIC_SITE, "print the configuration in a backup, as `export` prints a site's",
 	  "cluster inspect monday.ananta", .run = backup_print, .refuses_empty_values = true,
 	  OPERANDS(OPERAND("FILE", VALUE_TEXT)),

@@ -251,6 +251,20 @@ static void print_vips(const json_t *vips, FILE *out)
 	print_first("denied", json_object_get(vips, "clients_denied"), print_denied, out);
 }
 
+static void print_backups(const json_t *managers, FILE *out)
+{
+	const json_t *backups = json_object_get(managers, "backups");
+	const uint32_t n_minutes = (uint32_t)(json_get_number(backups, "age_s") / 60);
+	if (backups == nullptr)
+		return;
+	fprintf(out, "backups       on %u of %u managers, the newest ", count_of(backups, "managers"),
+	        count_of(managers, "members"));
+	if (n_minutes == 0)
+		fputs("less than a minute old\n", out);
+	else
+		fprintf(out, "%u %s old\n", n_minutes < 120 ? n_minutes : n_minutes / 60, n_minutes < 120 ? "min" : "h");
+}
+
 void status_view_print(const json_t *status, bool has_colours, FILE *out)
 {
 	json_auto_t *effects = json_object();
@@ -278,6 +292,7 @@ void status_view_print(const json_t *status, bool has_colours, FILE *out)
 	else if (json_is_object(certificate))
 		fprintf(out, "certificates  the first expires in %u day%s, that of %s\n", count_of(certificate, "days"),
 		        count_of(certificate, "days") == 1 ? "" : "s", json_get_text(certificate, "of"));
+	print_backups(managers, out);
 	if (json_object_size(json_object_get(status, "programs")) > 0)
 		print_tally("programs", json_object_get(status, "programs"), " of ", out);
 	const json_t *rollback = json_object_get(status, "rollback");

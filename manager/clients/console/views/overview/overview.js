@@ -1,7 +1,7 @@
 // The page that stays open: whether all is well, what to look at first, and where the traffic goes.
 
 import { h } from "../../base/dom.js";
-import { bitRate, count, counted, label, packetRate, sentence } from "../../base/format.js";
+import { bitRate, count, counted, duration, label, packetRate, sentence } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
 import { watchSite } from "../../data/alarm.js";
 import { withNames } from "../../data/names.js";
@@ -99,6 +99,7 @@ function counts({ vips, muxes, hosts, dips, managers }, isStale) {
     hosts && ["Hosts", count(hosts.known), byState(hosts.states)],
     dips !== null && ["DIPs", count(dips), "attached"],
     managers && ["Managers", `${managers.answering} of ${managers.members}`, managers.leader ? `manager ${managers.leader} ${leads}` : state("fail", "no leader")],
+    managers?.backups && ["Last backup", `${duration(managers.backups.age_s * 1000)} ago`, `on ${counted(managers.backups.managers, "manager")}`],
     muxes && ["Inbound traffic", bitRate(latest("map bits")), packetRate(latest("map packets"))],
   ]);
 }

@@ -1,0 +1,7 @@
+// anantactl cluster backups: the backups that the managers have taken by themselves.
+#pragma once
+
+#include "manager/clients/cli/shell/command.h"
+
+// Lists the backups in `dir`. Without a directory, it lists those on this machine, and names the other managers' places.
+enum status backup_list_print(struct cli *cli, const char *dir);
