@@ -27,7 +27,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
                          "common/io/netlink/netlink_links.c", "common/io/node/watchdog_process.c", "common/bpf/loader/inspect.c",
                          "manager/clients/cli/doctor/local_checks.c"), KERNEL),
         **dict.fromkeys(("common/io/rpc/manager_list.c", "common/model/stored_causes.c", "common/model/vip.c", "manager/audit/audit_key.c",
-                         "manager/audit/audit_series.c", "common/wire/backup_file.c"), OURS),
+                         "manager/audit/audit_series.c", "common/wire/backup_file.c", "common/io/os/backup_dir.c"), OURS),
         **dict.fromkeys(("common/bgp/bird.c", "manager/clients/cli/doctor/local_bgp.c", "manager/clients/cli/site/facts.c",
                          "manager/clients/cli/site/services.c", "manager/clients/kubernetes/egress/table.c"),
                         "the output of BIRD, nft or systemctl"),

@@ -61,6 +61,7 @@ ananta_pure_library(model SOURCES
   model/objects/announce_gap.c
   model/objects/announced.c
   model/objects/behaviours.c
+  model/objects/connection_order.c
   model/objects/inherited.c
   model/objects/feature.c
   model/objects/health.c

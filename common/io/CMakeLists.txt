@@ -41,6 +41,7 @@ ananta_library(io SOURCES
   os/program.c
   os/program_credentials.c
   os/state_dir.c
+  os/backup_dir.c
   os/system_calls.c
   os/trusted_path.c
   os/utc.c
@@ -54,6 +55,7 @@ ananta_library(io SOURCES
   rpc/manager_link.c
   rpc/manager_link_requests.c
   rpc/manager_link_standby.c
+  rpc/manager_link_saved.c
   rpc/manager_link_status.c
   rpc/manager_link_updates.c
   rpc/manager_list.c

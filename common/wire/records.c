@@ -1019,10 +1019,18 @@ ROWS(cluster_reply) = {
 	{ NUMBER(cluster_reply, digest) },
 	{ BLOCK(lineage, cluster_reply, lineage) },
 	{ FLAG(cluster_reply, is_yielding) },
+	{ TEXT(cluster_reply, backups_dir) },
 	{ LIST(FIELD_ARRAY, cluster_reply, rivals), .most = RIVALS_MAX, .record = &rival_record },
 	{ BLOCK(log_report, cluster_reply, log) },
 };
 RECORD_OF(cluster_reply, "a cluster reply");
+
+ROWS(saved_state) = {
+	{ NUMBER(saved_state, cluster_id) }, { NUMBER(saved_state, node_idx) },
+	{ NUMBER(saved_state, n_nodes) },    { NUMBER(saved_state, role), 0, ROLE_AGENT, .is_closed = true },
+	{ TEXT(saved_state, name) },         { BLOCK(state_part, saved_state, part) },
+};
+RECORD_OF(saved_state, "a node's saved state");
 
 ROWS(repair_request) = {
 	{ NUMBER(repair_request, step), .most = REPAIR_FORGET, .is_closed = true },
@@ -1319,6 +1327,7 @@ ROWS(capture_reply) = {
 	{ LIST(FIELD_LIST, capture_reply, packets), .record = &captured_record },
 	{ NUMBER(capture_reply, n_lost) },
 	{ TEXT(capture_reply, ended) },
+	{ FLAG(capture_reply, is_cut_off) },
 	{ FLAG(capture_reply, more) },
 };
 RECORD_OF(capture_reply, "a capture reply");
@@ -1337,6 +1346,9 @@ ROWS(connections_request) = {
 	{ NUMBER(connections_request, direction), 0, CONNECTION_OUTBOUND, .is_closed = true },
 	{ NUMBER(connections_request, action), 0, CONNECTIONS_CLOSE, .is_closed = true },
 	{ NUMBER(connections_request, limit), 0, CONNECTIONS_MAX, .is_closed = true },
+	{ TEXT(connections_request, state) },
+	{ TEXT(connections_request, after) },
+	{ TEXT(connections_request, before) },
 	{ NUMBER(connections_request, id) },
 	{ FLAG(connections_request, is_restricted) },
 	{ LIST(FIELD_LIST, connections_request, tenants), .most = LIMIT_GRANT_TENANTS, .is_closed = true,
@@ -1356,6 +1368,8 @@ ROWS(connection) = {
 	{ NUMBER(listed_connection, protocol) },
 	{ NUMBER(listed_connection, direction) },
 	{ NUMBER(listed_connection, idle_s) },
+	{ NUMBER(listed_connection, age_s) },
+	{ FLAG(listed_connection, is_age_exact) },
 	{ TEXT(listed_connection, state) },
 	{ TEXT(listed_connection, host) },
 };
@@ -1369,6 +1383,7 @@ ROWS(connections_reply) = {
 	{ LIST(FIELD_LIST, connections_reply, items), .most = CONNECTIONS_MAX, .is_closed = true,
 	  .record = &connection_record },
 	{ NUMBER(connections_reply, n_left_out) },
+	{ FLAG(connections_reply, is_paged) },
 	{ NUMBER(connections_reply, n_kernel_only) },
 	{ NUMBER(connections_reply, n_closed) },
 	{ NUMBER(connections_reply, action), 0, CONNECTIONS_CLOSE, .is_closed = true },
@@ -1534,6 +1549,8 @@ const struct message_body message_bodies[] = {
 	WHOLE(BACKUP_REQUEST, BACKUP_REQUEST, empty),
 	PART(BACKUP_REPLY, BACKUP_REPLY, state_part, state_part),
 	PART(RESTORE_REQUEST, RESTORE_REQUEST, state_part, state_part),
+	PART(SAVED_STATE_REQUEST, SAVED_STATE_REQUEST, saved_state, saved_state),
+	PART(SAVED_STATE_REPLY, SAVED_STATE_REPLY, saved_state, saved_state),
 	WHOLE(STALE, STALE, empty),
 	WHOLE(INVITATION, INVITATION, empty),
 	WHOLE(PATH_ASK, PATH_ASK, path_ask),

@@ -208,6 +208,11 @@ static void report_growth(struct data_plane *dp)
 	dp->is_growth_stuck = is_stuck;
 }
 
+bool data_plane_lacks_state_room(const struct data_plane *dp)
+{
+	return dp->is_growth_stuck || (!dp->has_room6 && dp->config != nullptr && has_ip6(dp->config));
+}
+
 bool data_plane_tend_ports(struct data_plane *dp)
 {
 	if (vm_ports_mark_vanished(&dp->vms))

@@ -149,6 +149,9 @@ bool data_plane_has_failures(const struct data_plane *dp);
 // Up to `max` VIPs to which packets came by Fastpath (fastpath.h); returns how many it wrote.
 uint32_t data_plane_read_fastpath(const struct data_plane *dp, struct fastpath_vip *ret_vips, uint32_t max);
 
+// Returns true if state_dir has no room for further flows, or for the addresses of IPv6 flows.
+bool data_plane_lacks_state_room(const struct data_plane *dp);
+
 // What would become of a packet here (core/path/explain/agent_explain.h). ERR_NO_MEMORY; ERR_TIMEOUT: the worker does not answer.
 NODISCARD int data_plane_explain(struct data_plane *dp, const struct explain_query *query,
                                  struct explain_answer *ret_answer, struct error *err);

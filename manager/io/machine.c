@@ -272,6 +272,8 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 		state_command_fini(&command);
 		return code;
 	}
+	if (code == 0 && had_cluster && command.terms.schema > done.schema_before && m->on_raising != nullptr)
+		m->on_raising(m->user);
 	if (code == 0) {
 		code = cluster_state_apply(&m->state, &command, &result, err);
 		if (code == ERR_VERSION) // every replica refuses a feature that comes too early, so none must stop for it
@@ -303,7 +305,7 @@ static bool is_busy(void *user)
 		n_parts += m->state.staged.items[i].n_parts;
 		n_changes += m->state.staged.items[i].changes.n;
 	}
-	return m->is_backing_up || n_parts > BUSY_PARTS || n_changes > BUSY_CHANGES;
+	return m->is_backing_up || m->n_saving > 0 || n_parts > BUSY_PARTS || n_changes > BUSY_CHANGES;
 }
 
 // After a snapshot, no start has to replay the entries of the former schema.

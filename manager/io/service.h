@@ -123,6 +123,8 @@ struct server {
 	struct trouble_events *troubles;
 	struct traffic_service *traffic;
 	struct restoring *restoring;
+	struct auto_backups *backups;
+	struct saved_states *saved_states;
 	struct streams *streams;
 	struct question_service *questions;
 	struct refusals *refusals;

@@ -152,7 +152,7 @@ class Systemd(Machines, LabTest):
         self.start(machine)
         eventually(self.lab.is_well, "it is a member again")
         self.assert_unit_is_good(machine)
-        self.assert_writes_only(machine, "/var/lib/ananta/manager", "/var/log/ananta")
+        self.assert_writes_only(machine, "/var/lib/ananta/manager", "/var/lib/ananta/manager-backups", "/var/log/ananta")
         before = machine.show("MainPID")
         machine.run("dpkg", "--install", machine.package)
         self.assertEqual(machine.show("MainPID", "ActiveState"), {**before, "ActiveState": "active"})
@@ -209,7 +209,7 @@ class Systemd(Machines, LabTest):
         eventually(lambda: self.lab.replicas() and "event=certificates-unusable" in machine.journal(), "it cannot read the key")
         machine.systemctl("reload", "ananta-manager")
         eventually(lambda: self.lab.replicas() and "event=certificates-loaded" in machine.journal(), "it has read the key")
-        self.assert_writes_only(machine, "/srv/private/raft", "/var/lib/ananta/manager", "/var/log/ananta")
+        self.assert_writes_only(machine, "/srv/private/raft", "/srv/private/raft-backups", "/var/lib/ananta/manager", "/var/log/ananta")
 
     def test_an_agent_has_its_socket_directly_in_run_and_its_key_in_a_home(self):
         machine = self.boot("host1", paths={"local_socket": "/run/agent.sock", "state_dir": "/dev/shm/ananta", "tls": "/root/100% tls"})

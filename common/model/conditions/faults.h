@@ -177,6 +177,8 @@
 	FINDING(MANAGER_DOWN, "manager-down", WARN, MANAGERS, \
 	  "start ananta-manager there, or replace it: docs/guides/recovery.md") \
 	FINDING(DISK_LOW, "disk-low", WARN, MANAGERS, "make room on the disk that holds the manager's data_dir") \
+	FINDING(BACKUP_FAILING, "backup-failing", WARN, MANAGERS, \
+	  "see `backup-failed` in the manager's log, and make room in the directory of its backups") \
 	FINDING(FEW_DESCRIPTORS, "few-descriptors", WARN, MANAGERS, \
 	  "raise the manager's limit of open files (LimitNOFILE=524288 in its unit), and restart it") \
 	TROUBLE(CARD_RESET, "card-reset", WARN, OTHERS, \
@@ -214,8 +216,11 @@
 	  "remove the cause, or take `uplink.xdp` out of the mux's configuration: docs/guides/xdp.md", "mux", \
 	  "it has `uplink.xdp`, but [cannot use XDP](../guides/xdp.md#when-the-mux-falls-back-to-tc), so its tc filter " \
 	  "carries the packets") \
+	TROUBLE(STATE_DIR_FULL, "state-dir-full", WARN, HOSTS, \
+	  "make room in the file system of the agent's `state_dir`, which is usually /run", "host", \
+	  "its `state_dir` has no room for more flows") \
 	TROUBLE(FLOWS_REFUSED, "flows-refused", WARN, HOSTS, \
-	  "raise `max_flows` or `max_dip_flows` in the agent's configuration, or add backends on other hosts", "host", \
+	  "raise the limit that the cause names, or add backends on other hosts", "host", \
 	  "its [flow table](flows.md#when-the-table-fills) has refused new flows in the last minute") \
 	TROUBLE(MUX_BEHIND, "mux-behind", WARN, MUXES, \
 	  "if it lasts, check the mux's log and load, and the leader's with `anantactl cluster status --verbose`", "mux", \

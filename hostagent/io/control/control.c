@@ -913,6 +913,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	}
 	if (code == 0) {
 		manager_link_learn(c->link, &c->store); // that was kept
+		manager_link_offer_saved(c->link, state_dir_path(c->dir, STORE_FILE_NAME, (char[STATE_PATH_BYTES]){}));
 		c->runs.link = c->claims.link = c->link;
 		c->macs = (struct mac_learner){ .dp = dp, .link = c->link };
 		c->attachments =

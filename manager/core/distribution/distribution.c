@@ -190,12 +190,6 @@ static bool needs_all_dips(const struct distribution *d, const struct store *sto
 	return d->audience == AUDIENCE_MUX && cluster_keys_have_node_keys(&store->keys);
 }
 
-// Of other keys a mux is not even told the deletion.
-static bool may_mux_hold(const struct object_key *key)
-{
-	return key->kind == OBJECT_STANDING ? audiences_is_manager_standing(key) : object_is_for_muxes(key->kind);
-}
-
 bool distribution_mux_holds(const struct distribution *d, const struct store *store, const struct object_key *key)
 {
 	if (key->kind == OBJECT_DIP) {
@@ -206,7 +200,7 @@ bool distribution_mux_holds(const struct distribution *d, const struct store *st
 		const struct store_mark *mark = store_lookup_mark(store, key);
 		return mark != NULL && (mark->info.mux[0] == '\0' || strcmp(mark->info.mux, d->node) == 0);
 	}
-	return may_mux_hold(key);
+	return object_is_for_muxes(key->kind);
 }
 
 // The keys may be the first ones that need them.
@@ -241,7 +235,7 @@ static int collect_mux_delta(const struct distribution *d, const struct cluster_
 	}
 	uint32_t n = 0;
 	for (const struct touched_key *t = u->keys.items; t < u->keys.items + u->keys.n; t++)
-		if (may_mux_hold(&t->key) && (!t->is_audience_only || needs_all_dips(d, &s->store)))
+		if (object_is_for_muxes(t->key.kind) && (!t->is_audience_only || needs_all_dips(d, &s->store)))
 			u->keys.items[n++] = *t;
 	u->keys.n = n;
 	return d->defers_changes ? 0 : distribution_copy_changes(d, &s->store, 0, n, u);

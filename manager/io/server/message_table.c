@@ -3,6 +3,7 @@
 
 #include "manager/core/state/rules.h"
 #include "manager/io/access/access_service.h"
+#include "manager/io/backups/saved_states.h"
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
 #include "manager/io/joining/tenant_renewal.h"
@@ -249,6 +250,9 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_BACKUP_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .is_query = true,
 		                             .take = on_backup_request }, // it holds keys
 		[MESSAGE_RESTORE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .take = on_restore_request },
+		[MESSAGE_SAVED_STATE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true,
+		                                  .take = saved_states_on_request },
+		[MESSAGE_SAVED_STATE_REPLY] = { TO_NODES, .is_report = true, .take = saved_states_on_reply },
 		[MESSAGE_CAPTURE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true,
 		                              .take = on_capture_request }, // it shows what tenants send
 		[MESSAGE_CAPTURE_REPLY] = { TO_NODES, .is_report = true, .take_of_node = capture_service_on_reply },

@@ -1,6 +1,8 @@
 // The services of a manager.
 #include "manager/io/access/access_service.h"
 #include "manager/io/access/callers.h"
+#include "manager/io/backups/auto_backups.h"
+#include "manager/io/backups/saved_states.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/lineage/rival_service.h"
@@ -112,6 +114,8 @@ const struct service *const services[] = {
 	&last_seen_hooks,
 	&long_work_hooks,
 	&descriptors_hooks,
+	&auto_backups_hooks,
+	&saved_states_hooks,
 	&shares_hooks,
 	// The end.
 	nullptr,

@@ -838,6 +838,8 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 		control_destroy(c);
 		return code;
 	}
+	if (parts->dir != nullptr)
+		manager_link_offer_saved(c->link, state_dir_path(parts->dir, STORE_FILE_NAME, (char[STATE_PATH_BYTES]){}));
 	if (parts->dir != NULL)
 		name_saved_cluster(c);
 	uv_timer_start(&c->alone, on_alone, CONTROL_ALONE_MS, ALONE_AGAIN_MS);

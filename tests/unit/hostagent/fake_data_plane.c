@@ -262,6 +262,11 @@ uint64_t data_plane_count_drops(const struct data_plane *dp, enum drop_reason re
 	return dp->drops[reason];
 }
 
+bool data_plane_lacks_state_room(const struct data_plane *dp)
+{
+	return false;
+}
+
 bool data_plane_has_flows(const struct data_plane *dp)
 {
 	return false;

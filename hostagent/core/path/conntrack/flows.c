@@ -9,6 +9,7 @@
 void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
 {
 	agent_flow_began(a, e);
+	a->flows.began_s[e - a->flows.entries] = a->flows.now_s | FLOW_BEGAN_EARLIER;
 	metering_on_adopted(a, e);
 	if (!moves_any(a) || !moves_is_away(a, e->dip)) // it has not passed the walls of this process
 		a->review.serial = 0;

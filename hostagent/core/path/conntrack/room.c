@@ -121,9 +121,10 @@ static bool datagram_gives_way(struct agent *a, uint32_t at, uint16_t own)
 // max_dip_flows is the operator's wish, and shrinks the reserve.
 static uint32_t count_unreserved(const struct agent *a)
 {
-	const uint32_t start = reserve_start(a->flows.capacity);
-	if (a->config == nullptr || !a->config->has_reserves || a->settings.max_dip_flows >= a->flows.capacity)
-		return a->flows.capacity;
+	const uint32_t n_room = flow_table_room(&a->flows);
+	const uint32_t start = reserve_start(n_room);
+	if (a->config == nullptr || !a->config->has_reserves || a->settings.max_dip_flows >= n_room)
+		return n_room;
 	return a->settings.max_dip_flows > start ? a->settings.max_dip_flows : start;
 }
 
@@ -144,7 +145,7 @@ uint32_t agent_flows_set_aside(struct agent *a, uint32_t n_unread)
 
 static bool is_full_for(const struct agent *a, uint32_t at)
 {
-	if (flow_table_is_full(&a->flows) || a->flows.n_flows + a->room.n_set_aside >= a->flows.capacity)
+	if (flow_table_is_full(&a->flows) || a->flows.n_flows + a->room.n_set_aside >= flow_table_room(&a->flows))
 		return true;
 	return a->flows.n_flows >= count_unreserved(a) && at != DIP_FLOWS_NO_PLACE &&
 	       !agent_config_reserve_admits(a->config, dip_flows_dip_at(&a->dip_flows, at), a->flows.capacity,
@@ -158,7 +159,7 @@ static bool table_gives_way(struct agent *a, uint32_t at, uint16_t own)
 		return true;
 	const struct dip_flows *f = &a->dip_flows;
 	uint32_t flooded = dip_flows_most(f->n_evictable);
-	if (f->n_evictable[flooded] > a->flows.capacity / 64 && give_way(a, flooded, false))
+	if (f->n_evictable[flooded] > flow_table_room(&a->flows) / 64 && give_way(a, flooded, false))
 		return true;
 	const uint32_t largest = dip_flows_most(f->n_flows);
 	return datagram_gives_way(a, largest, own) || give_way(a, largest, true);

@@ -23,6 +23,7 @@
 #define SITE_AGENT_DIR "/run/ananta"
 #define SITE_AGENT_SOCKET SITE_AGENT_DIR "/agent.sock"
 #define SITE_BACKUPS_DIR "/var/backups"
+#define SITE_MANAGER_BACKUPS "/var/lib/ananta/manager-backups" // the default beside its data_dir
 
 enum {
 	SITE_API_PORT = 7400,

@@ -48,7 +48,8 @@ static int claim_machine(struct site_run *run, struct error *err)
 	const bool knows_origin = site_certified_roles(run->facts) != 0 && run->facts->origin != ORIGIN_UNKNOWN;
 	if (!knows_origin)
 		TRY(origin_write(run->site.interface, err));
-	for (const char *const *dir = WORDS(SITE_AUTHORITY_DIR, SITE_ISSUER_DIR, SITE_OPERATOR_DIR, SITE_LOG_DIR);
+	for (const char *const *dir =
+	         WORDS(SITE_AUTHORITY_DIR, SITE_ISSUER_DIR, SITE_OPERATOR_DIR, SITE_LOG_DIR, SITE_MANAGER_BACKUPS);
 	     *dir != nullptr; dir++)
 		TRY(system_make_dir(*dir, 0700, err));
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES) {
@@ -288,7 +289,8 @@ static int keep_data(struct site_run *run, struct error *err)
 	char dir[PATH_MAX];
 	struct site kept = run->site;
 	kept.stage = run->facts->site.stage == SITE_BEGUN ? SITE_BEGUN : SITE_MEMBER;
-	TRY(copy_to_backup(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_LOG_DIR), err));
+	TRY(copy_to_backup(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_MANAGER_BACKUPS, SITE_LOG_DIR),
+	                   err));
 	text_format(dir, sizeof dir, "%s" SITE_DIR, run->backup_dir);
 	return context_write_json(dir, SITE_RECORD, site_json(&kept), err);
 }
@@ -297,6 +299,10 @@ static int remove_files(struct site_run *run, struct error *err)
 {
 	TRY(save_record(run, SITE_LEFT, err));
 	TRY(system_remove_all(site_common_paths, err));
+	if (system_is_used(site_roles[JOIN_MANAGER].state_dir)) // otherwise they may be all that is left of a lost site
+		TRY(system_remove(SITE_MANAGER_BACKUPS, err));
+	if (!run->facts->is_pod)
+		(void)rmdir(SITE_MANAGER_BACKUPS);
 	TRY(system_remove(SITE_DIR "/" SITE_ORIGIN, err));
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES) {
 		const struct site_role_info *info = &site_roles[role];
