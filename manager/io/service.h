@@ -161,6 +161,7 @@ struct service {
 	void (*applied)(struct server *s, const struct change_list *changes, const struct apply_result *result);
 	void (*step)(struct server *s); // in each loop iteration that has_updates asks for
 	void (*second)(struct server *s);
+	void (*hold_foreign)(struct peer *p, bool *is_held); // may keep open a refused subscriber of another site
 	void (*node_up)(struct node *node);
 	void (*node_served)(struct node *node); // an agent was sent what was due
 	void (*mux_drained)(struct node *node); // the kernel has taken all that was sent to it

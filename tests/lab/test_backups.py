@@ -3,6 +3,7 @@
 import glob
 import os
 import shutil
+import subprocess
 
 from classes import lengthy
 from harness import Labs, eventually
@@ -11,6 +12,28 @@ from test_snat import VM, SnatTest
 
 @lengthy
 class Backups(SnatTest):
+    def test_backups_leave_the_log_its_room_and_go_on_when_there_is_more(self):
+        lab = Labs.make("d", managers=1, muxes=0, hosts=0)
+        self.addCleanup(lab.down)
+        lab.up()
+        lab.kill("mgr1")
+        disk = f"{lab.directory}/disk"
+        os.mkdir(disk)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", disk], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
+        shutil.copytree(f"{lab.directory}/mgr1/data", f"{disk}/data")
+        lab.start("mgr1")
+        lab.configure("mgr1", "manager", data_dir=f"{disk}/data")
+
+        def status():
+            return lab.anantactl("status", check=False).stdout
+        eventually(lambda: f"cannot write its backups in {disk}/data-backups" in status(), "status warns")
+        self.assertEqual(os.listdir(f"{disk}/data-backups"), [])
+        lab.apply_settings(snat={"quarantine_s": 77})
+        subprocess.run(["mount", "-o", "remount,size=200m", disk], check=True)
+        eventually(lambda: "backups       on 1 of 1" in status(), "the manager has a backup")
+        self.assertNotIn("cannot write", status())
+
     def test_a_restore_takes_the_later_leases_and_revocations_from_the_nodes(self):
         lab = Labs.make("b", managers=1, muxes=1, hosts=1)
         self.addCleanup(lab.down)

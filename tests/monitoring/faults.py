@@ -33,6 +33,7 @@ HEALTHY = {
     'ananta_manager_hosts_silent{manager="1"}': "0",
     'ananta_manager_rivals{manager="1"}': "0",
     'ananta_manager_log_room_bytes{manager="1"}': "8000000",
+    'ananta_manager_backup_failing{manager="1"}': "0",
     'ananta_manager_queue_refused_total{manager="1",queue="changes"}': "7",
     'ananta_manager_certificate_left_seconds{manager="1"}': "7776000",
     'ananta_mux_certificate_left_seconds{mux="mux1"}': "7776000",

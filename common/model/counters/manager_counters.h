@@ -91,7 +91,7 @@
 	X(log_last_index, GAUGE, "Index of the last entry in the manager's Raft log.") \
 	X(log_last_term, GAUGE, "Term of the last entry in the manager's Raft log.") \
 	X(disk_free_bytes, GAUGE, "Free space on the disk that holds the Raft log.") \
-	X(backup_age_us, GAUGE, "Age of the newest backup that the manager has taken of this site. Absent while there is none.") \
+	X(backup_age_us, GAUGE, "Age of the manager's newest backup of this site. Absent while it has none.") \
 	X(backup_failing, GAUGE, "1 while the manager cannot write its backups.") \
 	X(backups_bytes, GAUGE, "Size of all backups that the manager keeps.") \
 	X(data_lost, GAUGE, "1 if the manager has lost its data, and waits for a repair.") \

@@ -6,6 +6,7 @@
 
 // ---- states ----
 
+static const char remembered_state[] = "remembered";
 static const char *const closed_states[] = { "closed", "reset", "reset_in", "refused", "forbidden" };
 static const char *const other_words[] = {
 	"open",           "remembered",      "established", "syn",     "syn_ack",  "syn_out",     "syn_ack_in",
@@ -29,7 +30,7 @@ bool connection_state_is_known(const char *word)
 
 enum connection_phase connection_phase_of(const char *state)
 {
-	if (strcmp(state, "remembered") == 0)
+	if (strcmp(state, remembered_state) == 0)
 		return CONNECTION_REMEMBERED;
 	return is_among(state, closed_states, countof(closed_states)) ? CONNECTION_CLOSED : CONNECTION_OPEN;
 }

@@ -11,7 +11,7 @@
 //
 // Everything lies in ONE block of the caller's, without pointers, so that it works at whatever address it is mapped:
 //
-//   [ header | entries | padding to a page | addresses of IPv6 | padding to a page ][ index | notes | links | ages, meters ]
+//   [ header | entries | padding to a page | addresses of IPv6 | padding to a page ][ index | notes | links | meters ]
 //     ^ flow_table_persistent_bytes: worth keeping in a file                           ^ rebuilt by attach, never trusted
 //
 // IPv6: an entry has 32 bits for each address (common/packet/addr_ref.h): the handles of DIP and VIP, and the remote's hash under the

@@ -8,7 +8,7 @@
 // A mux is due at every version, an agent only at those that concern its host.
 //
 // Where hosts have keys of their own, an agent gets its own one, and a mux gets all DIPs, to know for which a host speaks.
-// Of the objects of trust, agents get the standings of managers. Muxes get all standings, so that a restore finds them there.
+// Of the objects of trust, agents get the standings of managers. Muxes get all, so that a restore finds them there.
 //
 // Drains go to nobody: the present generations say what they come to. To nodes, a stopped VM's DIP is detached, and to agents a disowned
 // DIP is not in its VIP.

@@ -1,6 +1,6 @@
 // What the muxes and agents of a lost site know beyond its backup: newer leases, locators and revocations.
 //
-//   a mux     has all leases and revocations. The one with the newest state decides who holds a port, and where a VM runs
+//   a mux     has all leases and revocations. The newest one decides who holds a port, and where a VM runs
 //   an agent  speaks only for the DIPs of its own host. It has their locators, and the epochs of their leases, without
 //             which their connections would end
 //

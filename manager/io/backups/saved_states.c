@@ -41,18 +41,18 @@ static void release_nodes(struct server *s)
 	memory_free(all.nodes);
 }
 
-bool saved_states_hold(struct peer *p)
+static void hold_foreign(struct peer *p, bool *is_held)
 {
 	struct saved_states *all = p->server->saved_states;
 	if (all->reader == nullptr || p->subscribe.cluster_id != all->cluster_id || p->schema < SCHEMA_EXPLICIT ||
 	    all->n_nodes == SERVER_CONNS_MAX)
-		return false;
+		return;
 	struct peer **nodes = memory_grow(all->nodes, all->n_nodes, &all->capacity, sizeof *nodes);
 	if (nodes == nullptr)
-		return false;
+		return;
 	all->nodes = nodes;
 	nodes[all->n_nodes++] = p;
-	return true;
+	*is_held = true;
 }
 
 void saved_states_on_request(struct peer *p, struct message *m)
@@ -111,5 +111,6 @@ static void end(struct server *s)
 }
 
 const struct service saved_states_hooks = {
-	SERVICE_STATE(saved_states), .tick = tick, .forget_peer = forget_peer, .stop = release_nodes, .end = end,
+	SERVICE_STATE(saved_states), .tick = tick, .forget_peer = forget_peer,
+	.stop = release_nodes,       .end = end,   .hold_foreign = hold_foreign,
 };

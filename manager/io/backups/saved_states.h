@@ -9,9 +9,6 @@
 
 #include "manager/io/service.h"
 
-// Returns true if the connection of this refused subscriber stays open for a restore.
-bool saved_states_hold(struct peer *p);
-
 void saved_states_on_request(struct peer *p, struct message *m);
 void saved_states_on_reply(struct peer *p, struct message *m);
 

@@ -9,7 +9,6 @@
 #include "manager/core/health/ping_pace.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/lineage/log_stamps.h"
-#include "manager/io/backups/saved_states.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -345,7 +344,9 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	} else if (p->has_expired) {
 		renewal_service_on_expired(p);
 	} else if (recovery_check_subscription(p->server, &p->subscribe, &err) != 0) {
-		if (!saved_states_hold(p))
+		bool is_held = false;
+		SERVICES_CALL(hold_foreign, p, &is_held);
+		if (!is_held)
 			refuse(p, &err);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);

@@ -6,10 +6,12 @@
 #include "common/base/scope.h"
 #include "common/io/os/backup_dir.h"
 #include "manager/clients/cli/shell/table.h"
-#include "manager/clients/cli/site/site.h"
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/rpc/cluster_view.h"
 #include "manager/config/config.h"
+
+#define PACKAGE_CONFIG "/etc/ananta/manager.json"
+#define PACKAGE_BACKUPS "/var/lib/ananta/manager-backups"
 
 static int append_rows(const char *dir, json_t *rows, struct error *err)
 {
@@ -32,8 +34,8 @@ static void find_dirs(struct cli *cli, json_t *dirs)
 {
 	static struct manager_config config;
 	static struct cluster_view view;
-	const bool has_manager = manager_config_read_file(site_roles[JOIN_MANAGER].config, &config, &(struct error){}) == 0;
-	json_object_set_new(dirs, has_manager ? config.backups.dir : SITE_MANAGER_BACKUPS, json_null());
+	const bool has_manager = manager_config_read_file(PACKAGE_CONFIG, &config, &(struct error){}) == 0;
+	json_object_set_new(dirs, has_manager ? config.backups.dir : PACKAGE_BACKUPS, json_null());
 	if (cli_read_managers(cli) != STATUS_DONE || cli_ask_managers(cli, &view) != STATUS_DONE)
 		return;
 	for (const struct replica_view *r = view.items; r < view.items + view.n; r++)

@@ -3,5 +3,5 @@
 
 #include "manager/clients/cli/shell/command.h"
 
-// Lists the backups in `dir`. Without a directory, it lists those on this machine, and names the other managers' places.
+// Lists the backups in `dir`. Without a directory, it lists those on this machine, and says where the others are.
 enum status backup_list_print(struct cli *cli, const char *dir);

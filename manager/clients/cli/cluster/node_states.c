@@ -94,7 +94,7 @@ static int read_nodes(struct cli *cli, struct gathering *g, uint32_t n_expected,
 	return 0;
 }
 
-// The managers refuse a revocation that they have already, or that names one of them. The operator who restores is spared.
+// The managers refuse a revocation that they have already, or that names one of them. The caller is spared.
 static int commit_revocations(struct cli *cli, const struct store *revocations, struct error *err)
 {
 	const struct ip_addr own = identity_id(&credentials_certificate(cli->credentials)->identity);

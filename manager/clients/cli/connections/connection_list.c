@@ -166,7 +166,7 @@ const struct command connection_list_commands[] = {
 	  "connection list --vip 203.0.113.10:80", .operation = "connection.list", .run = list_connections,
 	  .refuses_empty_values = true,
 	  OPTIONS(OPTIONS_FILTER(OPTIONAL),
-	          OPTION("--state", "STATE", VALUE_TEXT, "only open, closed or remembered ones, or those in a state of the list",
+	          OPTION("--state", "STATE", VALUE_TEXT, "only open, closed or remembered ones, or those in this state",
 	                 .words = "open|closed|established|remembered"),
 	          OPTION("--limit", "N", VALUE_LIMIT, "list only the first N")) },
 	{ "connection", "close", CHANGES, TOPIC_OBSERVE, "close connections, with a reset to both ends",
