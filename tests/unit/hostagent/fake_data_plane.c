@@ -116,8 +116,8 @@ int data_plane_vm_events_fd(const struct data_plane *dp)
 
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
 {
-	strcpy(ret_values[0].name, "rx_packets");
-	ret_values[0].value = 7;
+	if (max > 0)
+		ret_values[0] = (struct counter){ .name = "rx_packets", .value = 7 };
 	return 1;
 }
 
@@ -264,7 +264,7 @@ uint64_t data_plane_count_drops(const struct data_plane *dp, enum drop_reason re
 
 bool data_plane_lacks_state_room(const struct data_plane *dp)
 {
-	return false;
+	return dp->lacks_state_room;
 }
 
 bool data_plane_has_flows(const struct data_plane *dp)

@@ -32,6 +32,7 @@ struct data_plane {
 	struct snat_dip_status snat; // of slot 1, when it has a DIP
 	uint32_t n_held;
 	uint64_t drops[DROP_REASON_COUNT];
+	bool lacks_state_room;
 	uint32_t dip_flows; // of the DIP in `snat`
 };
 

@@ -1038,6 +1038,11 @@ START_TEST(a_table_that_refuses_flows_is_a_trouble_that_names_its_limit)
 	ck_assert_uint_eq(count_troubles(), 1);
 	ck_assert_str_eq(w.reply.status.troubles[0].what, "flows-refused");
 	ck_assert_ptr_nonnull(strstr(w.reply.status.troubles[0].cause, "max_dip_flows"));
+	w.dp.drops[DROP_FLOW_TABLE_FULL] = 1;
+	w.dp.lacks_state_room = true;
+	ck_assert_uint_eq(count_troubles(), 2);
+	for (int i = 0; i < 2; i++)
+		ck_assert_ptr_nonnull(strstr(w.reply.status.troubles[i].cause, "state_dir"));
 	tear_down();
 }
 END_TEST

@@ -431,7 +431,7 @@ END_TEST
 // These read the machine or a file, or need packets.
 #define NOT_OF_THE_MANAGERS                                                                                   \
 	"probe serve,version,context show,pki show,vip check,cluster inspect,report,capture,check,router config," \
-	"kubernetes values"
+	"kubernetes values,cluster backups"
 // A tenant that may only change things still finds the managers and gateways, and sees its own grant and tokens.
 #define NEEDED_FOR_CHANGES "cluster status,gateway list,grant list,access list"
 
