@@ -12,6 +12,10 @@ from test_snat import VM, SnatTest
 
 @lengthy
 class Backups(SnatTest):
+    def setUp(self):
+        """Each test has a lab of its own."""
+        self.vip = "203.0.113.11"
+
     def test_backups_leave_the_log_its_room_and_go_on_when_there_is_more(self):
         lab = Labs.make("d", managers=1, muxes=0, hosts=0)
         self.addCleanup(lab.down)

@@ -1,6 +1,8 @@
 """An agent on a shared uplink, whose state_dir fills up while it runs."""
 
+import json
 import os
+import pathlib
 import select
 import socket
 import subprocess
@@ -18,6 +20,8 @@ class FullStateDir(SharingTest):
         """Returns the file that takes the room."""
         directory = f"{self.lab.directory}/server1/agent-state"
         self.signal("ananta-agent", "KILL")
+        config = pathlib.Path(self.lab.directory, "server1", "agent.json")
+        config.write_text(json.dumps(json.loads(config.read_text(encoding="utf-8")) | {"max_flows": 1 << 20}), encoding="utf-8")
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m,mode=700", "tmpfs", directory], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", directory], check=True)
         self.start("ananta-agent")
@@ -34,9 +38,10 @@ class FullStateDir(SharingTest):
         dips = [{"dip": ONE[0], "port": self.port, "weight": 20}, {"dip": TWO[0], "port": self.port}]
         self.lab.apply(document(vip, {"name": "web", "protocol": "tcp", "probe": "none", "port": 80, "balance": "load", "dips": dips}))
         self.sh(f"ip route replace {vip} via {ONE[0]} metric 1", "router1")
-        for _ in range(FIRST_ROOM + 5000):
+        for port in range(10000, 10000 + FIRST_ROOM + 6000):
             with socket_in(f"{self.lab.prefix}-client1", socket.AF_INET) as client:
                 client.settimeout(DEADLINE_S)
+                client.bind(("", port))
                 client.connect((vip, 80))
                 select.select(listeners, [], [], DEADLINE_S)[0][0].accept()[0].close()
                 self.assertEqual(client.recv(1), b"")
