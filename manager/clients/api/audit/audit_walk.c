@@ -142,6 +142,7 @@ static int read_manager(struct audit_walk *w, const struct client_config *config
 	if (r.n_damaged > 0)
 		json_array_append_new(w->warnings, json_sprintf("manager %llu has %u damaged lines",
 		                                                (unsigned long long)manager->info.id, r.n_damaged));
+	w->n_asked += manager->is_member || manager->has_answered;
 	if (manager->has_answered && r.problem.code == 0)
 		w->n_answers++;
 	else

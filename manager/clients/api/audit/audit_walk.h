@@ -12,6 +12,7 @@ struct audit_walk {
 	int (*take)(const char *key, const char *line, json_t *record, void *user, struct error *err);
 	void *user;
 	json_t *warnings; // the caller's list, for sentences about missing managers and damaged lines
+	uint32_t n_asked; // managers, without former ones
 	uint32_t n_answers;
 	uint64_t until_ms; // UINT64_MAX: the walk has no end
 	json_t *marks; // the caller's object, which gets the mark of uncertain_time.h

@@ -186,8 +186,10 @@ static enum status show_audit(struct cli *cli, const char *operand)
 		cli_complain("since %s", utc_format(walk.wanted.since_ms, (char[UTC_TEXT_BYTES]){ 0 }));
 	if (!cli->options->is_json)
 		all.table = table_create("TIME WHO FROM WHAT OBJECT DETAIL");
-	const enum status status = collect_records(cli, &walk, &all);
-	return status != STATUS_DONE ? status : print_records(&all);
+	enum status status = collect_records(cli, &walk, &all);
+	if (status == STATUS_DONE)
+		status = print_records(&all);
+	return status == STATUS_DONE && walk.n_answers < walk.n_asked ? STATUS_UNREACHABLE : status;
 }
 
 // clang-format off

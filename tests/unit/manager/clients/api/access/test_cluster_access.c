@@ -74,7 +74,7 @@ START_TEST(a_token_works_at_every_manager_and_after_a_change_of_leaders)
 	CHECK_RUN("ctl access revoke ci", 0, "revoked");
 	ck_assert_int_eq(use(), ERR_UNAUTHENTICATED);
 	ck_assert_int_eq(cluster_view_ask(&config, false, &view, &err), ERR_UNAUTHENTICATED);
-	CHECK_RUN("ctl audit", 0, "access-created", "access-deleted", "gateway/gw1", "is missing");
+	CHECK_RUN("ctl audit", 3, "access-created", "access-deleted", "gateway/gw1", "is missing");
 	CHECK_RUN("grep -rl $SECRET $DIR", 1, "");
 	end();
 }
