@@ -344,7 +344,10 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	} else if (p->has_expired) {
 		renewal_service_on_expired(p);
 	} else if (recovery_check_subscription(p->server, &p->subscribe, &err) != 0) {
-		refuse(p, &err);
+		bool is_held = false;
+		SERVICES_CALL(hold_foreign, p, &is_held);
+		if (!is_held)
+			refuse(p, &err);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);
 	} else if (is_registered(p->server, &p->subscribe)) {
