@@ -26,6 +26,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/port_guard.c
   core/config/route_table.c
   core/config/vm_plan.c
+  core/connection_log/subjects.c
   core/counters.c
   core/direct_vips.c
   core/duplicates.c
@@ -57,6 +58,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/flows.c
   core/path/conntrack/idle_resets.c
   core/path/conntrack/limits.c
+  core/path/conntrack/logging.c
   core/path/conntrack/losses.c
   core/path/conntrack/metering.c
   core/path/conntrack/opening.c
@@ -147,6 +149,8 @@ ananta_pure_library(agent_core SOURCES
   core/health/evidence.c
   core/traffic/limit_counts.c
   core/traffic/meters.c
+  core/traffic/site_table.c
+  core/traffic/usage_ledger.c
   core/walls/fair_queue.c
   core/walls/range_trie.c
   core/walls/refusal_log.c
@@ -181,6 +185,7 @@ ananta_library(agent_dpdk SOURCES
   dpdk/loop_members.c
   dpdk/loop_run.c
   dpdk/loop_send.c
+  dpdk/loop_usage.c
   dpdk/loop_poll.c
   dpdk/shards/inbox.c
   dpdk/snat_rings.c
@@ -193,6 +198,8 @@ ananta_library(agent_io SOURCES
   io/claim_control.c
   io/config.c
   io/connection_lister.c
+  io/connection_log/connection_log.c
+  io/connection_log/log_files.c
   io/owner_reporter.c
   io/control/control.c
   io/control/control_alarms.c
@@ -212,6 +219,8 @@ ananta_library(agent_io SOURCES
   io/loader/steered.c
   io/snat/snat_control.c
   io/health/traffic_control.c
+  io/usage/usage_control.c
+  io/usage/usage_files.c
   io/vm_runs.c
   io/vm_sync.c
   io/walls_status.c

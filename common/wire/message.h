@@ -107,11 +107,16 @@ enum message_type {
 	MESSAGE_CLOSE_REQUEST, // to the leader; answered by a CONNECTIONS_REPLY
 	MESSAGE_VM_LIST_REQUEST, // only at an agent's socket
 	MESSAGE_VM_LIST_REPLY,
+	MESSAGE_ARCHIVE_REQUEST, // answered by any manager with an AUDIT_REPLY (manager/audit/archive.h)
+	MESSAGE_USAGE_REPORT, // agent to leader: closed rows of usage; answered by a COMMAND_REPLY once they are stored
+	MESSAGE_SAVED_STATE_REQUEST, // to the leader, and from it to a node of a lost site
+	MESSAGE_SAVED_STATE_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
 
-#define CLUSTER_COUNTERS_MAX 192 // of a manager; what is more is left out
+#define CLUSTER_COUNTERS_MAX 256 // of a manager. manager/io/server/queues.c does not compile if they do not fit
+constexpr size_t BACKUPS_DIR_BYTES = 1024 + sizeof "-backups";
 
 struct snat_destination {
 	struct ip_addr addr;
@@ -315,6 +320,7 @@ struct leases_reply {
 	uint32_t n_pools;
 	struct snat_pool_status *pools;
 	uint64_t log_since_ms; // what ended before is not known any more
+	bool has_archive; // the manager answers an ARCHIVE_REQUEST
 	bool more; // another reply to the same request follows
 };
 
@@ -347,6 +353,17 @@ struct cluster_reply {
 	uint32_t n_rivals;
 	struct rival rivals[RIVALS_MAX];
 	struct log_report log;
+	char backups_dir[BACKUPS_DIR_BYTES]; // on the manager's machine
+};
+
+// A part of the state that a mux or agent has kept of a lost site (manager/io/backups/saved_states.h).
+struct saved_state {
+	uint64_t cluster_id; // of a request: the lost site
+	uint32_t node_idx; // the leader numbers the nodes as they come
+	uint32_t n_nodes; // of the leader's reply, like the next two
+	enum node_role role; // ROLE_NONE: that node has not come yet, or is gone
+	char name[NAME_BYTES];
+	struct state_part part; // a request has only its number
 };
 
 enum repair_step {
@@ -394,6 +411,17 @@ struct audit_page {
 	// The range of keys that is wanted; "": it is open.
 	char first[AUDIT_KEY_BYTES];
 	char last[AUDIT_KEY_BYTES];
+	// Only for the archive:
+	uint32_t kind; // enum audit_series_kind
+	char text[NAME_BYTES]; // that a line must contain
+	uint16_t port; // 0: any
+	uint64_t after_seq; // the events between this one and last_seq are counted in n_kept
+	uint64_t last_seq;
+	uint64_t enough_seq; // later events are not sent; 0: all are
+	uint64_t n_kept; // this and the rest are of a reply
+	uint64_t manager;
+	uint64_t gap_since_ms; // a gap that no line mentions
+	uint64_t gap_until_ms; // 0: there is none
 };
 
 #define SHARES_PER_REPLY 4096
@@ -495,11 +523,13 @@ struct message {
 		struct health_report health;
 		struct owner_reports owner_reports;
 		struct vm_list vm_list;
+		struct usage_rows usage; // USAGE_REPORT
 		uint64_t after_seq; // EVENTS_REQUEST: events after this one; 0: all that are kept
 		struct {
 			struct event_list events; // EVENTS_REPLY
 			uint64_t last_seq; // of the newest event
 			uint64_t n_lost; // events after after_seq that are no longer kept
+			bool has_archive; // the manager answers an ARCHIVE_REQUEST
 		};
 		struct {
 			struct ip_addr vip;
@@ -524,6 +554,7 @@ struct message {
 			struct cluster_reply sender; // a manager describes itself. With id 0 it has at most the sender's clocks
 		};
 		struct repair_request repair;
+		struct saved_state saved_state;
 		struct vip_move vip_move;
 		struct dip_sample sample; // SAMPLE_REQUEST, SAMPLE_REPORT
 		uint64_t transfer_to; // TRANSFER_REQUEST: a replica, or 0 for any

@@ -311,7 +311,7 @@ static int take_counts(const struct field *f, const ProtobufCMessage *pb, const 
 		counts[i] = (*(uint64_t **)pb_slot(pb, d))[i];
 	return 0;
 }
-static const struct pb_codec counts_codec = { put_counts, take_counts };
+const struct pb_codec counts_codec = { put_counts, take_counts };
 #define release_counts nullptr
 
 static bool put_buckets(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
@@ -399,6 +399,7 @@ ROWS(command) = {
 	{ NUMBER(state_command, clock_error_ms) },
 	{ GROWING("events", state_command, events), .record = &event_record },
 	{ GROWING("owner_reports", state_command, owner_reports), .record = &owner_report_record },
+	{ GROWING("usage", state_command, usage), .record = &usage_row_record },
 	{ TEXT(state_command, author) },
 	{ .type = FIELD_NUMBER, AS("since_version", state_command, terms.since_version) },
 	{ GROWING("expects", state_command, terms.expects), .record = &expect_record },
@@ -783,6 +784,7 @@ ROWS(traffic_ask) = {
 	{ NUMBER(traffic_ask, page) },
 	{ LIST(FIELD_ADDRS, traffic_ask, vips), .most = TRAFFIC_ASK_VIPS_MAX, .is_closed = true },
 	{ ADDR_OR_NONE(traffic_ask, below) },
+	{ FLAG(traffic_ask, wants_usage) },
 };
 RECORD_OF(traffic_ask, "a request for traffic");
 
@@ -790,6 +792,7 @@ ROWS(traffic_page) = {
 	{ FLAG(traffic_page, is_known) },
 	{ FLAG(traffic_page, has_more) },
 	{ LIST(FIELD_LIST, traffic_page, rows), .most = TRAFFIC_PAGE_ROWS, .record = &traffic_row_record },
+	{ LIST(FIELD_LIST, traffic_page, usage), .most = USAGE_PAGE_ROWS, .record = &usage_row_record },
 };
 RECORD_OF(traffic_page, "a page of traffic");
 
@@ -1058,10 +1061,18 @@ ROWS(cluster_reply) = {
 	{ NUMBER(cluster_reply, digest) },
 	{ BLOCK(lineage, cluster_reply, lineage) },
 	{ FLAG(cluster_reply, is_yielding) },
+	{ TEXT(cluster_reply, backups_dir) },
 	{ LIST(FIELD_ARRAY, cluster_reply, rivals), .most = RIVALS_MAX, .record = &rival_record },
 	{ BLOCK(log_report, cluster_reply, log) },
 };
 RECORD_OF(cluster_reply, "a cluster reply");
+
+ROWS(saved_state) = {
+	{ NUMBER(saved_state, cluster_id) }, { NUMBER(saved_state, node_idx) },
+	{ NUMBER(saved_state, n_nodes) },    { NUMBER(saved_state, role), 0, ROLE_AGENT, .is_closed = true },
+	{ TEXT(saved_state, name) },         { BLOCK(state_part, saved_state, part) },
+};
+RECORD_OF(saved_state, "a node's saved state");
 
 ROWS(repair_request) = {
 	{ NUMBER(repair_request, step), .most = REPAIR_FORGET, .is_closed = true },
@@ -1098,6 +1109,7 @@ ROWS(leases_reply) = {
 	{ OWN(leases, "leases", leases_reply, leases), .is_required = true },
 	{ LIST(FIELD_LIST, leases_reply, pools), .most = LIMIT_VIPS, .is_closed = true, .record = &snat_pool_record },
 	{ NUMBER(leases_reply, log_since_ms) },
+	{ FLAG(leases_reply, has_archive) },
 	{ FLAG(leases_reply, more) },
 };
 RECORD_OF(leases_reply, "a leases reply");
@@ -1229,6 +1241,7 @@ ROWS(events_reply) = {
 	{ GROWING("events", message, events), .record = &event_record },
 	{ MESSAGE("last_seq", last_seq) },
 	{ MESSAGE("n_lost", n_lost) },
+	{ .type = FIELD_FLAG, AS("has_archive", message, has_archive) },
 };
 RECORD_OF(events_reply, "an events reply");
 ROWS(snat_ask) = { { GROWING("ops", message, ops), .record = &snat_op_record } };
@@ -1358,6 +1371,7 @@ ROWS(capture_reply) = {
 	{ LIST(FIELD_LIST, capture_reply, packets), .record = &captured_record },
 	{ NUMBER(capture_reply, n_lost) },
 	{ TEXT(capture_reply, ended) },
+	{ FLAG(capture_reply, is_cut_off) },
 	{ FLAG(capture_reply, more) },
 };
 RECORD_OF(capture_reply, "a capture reply");
@@ -1376,6 +1390,9 @@ ROWS(connections_request) = {
 	{ NUMBER(connections_request, direction), 0, CONNECTION_OUTBOUND, .is_closed = true },
 	{ NUMBER(connections_request, action), 0, CONNECTIONS_CLOSE, .is_closed = true },
 	{ NUMBER(connections_request, limit), 0, CONNECTIONS_MAX, .is_closed = true },
+	{ TEXT(connections_request, state) },
+	{ TEXT(connections_request, after) },
+	{ TEXT(connections_request, before) },
 	{ NUMBER(connections_request, id) },
 	{ FLAG(connections_request, is_restricted) },
 	{ LIST(FIELD_LIST, connections_request, tenants), .most = LIMIT_GRANT_TENANTS, .is_closed = true,
@@ -1395,6 +1412,8 @@ ROWS(connection) = {
 	{ NUMBER(listed_connection, protocol) },
 	{ NUMBER(listed_connection, direction) },
 	{ NUMBER(listed_connection, idle_s) },
+	{ NUMBER(listed_connection, age_s) },
+	{ FLAG(listed_connection, is_age_exact) },
 	{ TEXT(listed_connection, state) },
 	{ TEXT(listed_connection, host) },
 };
@@ -1408,6 +1427,7 @@ ROWS(connections_reply) = {
 	{ LIST(FIELD_LIST, connections_reply, items), .most = CONNECTIONS_MAX, .is_closed = true,
 	  .record = &connection_record },
 	{ NUMBER(connections_reply, n_left_out) },
+	{ FLAG(connections_reply, is_paged) },
 	{ NUMBER(connections_reply, n_kernel_only) },
 	{ NUMBER(connections_reply, n_closed) },
 	{ NUMBER(connections_reply, action), 0, CONNECTIONS_CLOSE, .is_closed = true },
@@ -1519,9 +1539,16 @@ ROWS(findings_reply) = {
 RECORD_OF(findings_reply, "a list of findings");
 
 ROWS(audit_page) = {
-	{ NUMBER(audit_page, since_ms) }, { TEXT(audit_page, who) },      { NUMBER(audit_page, series) },
-	{ NUMBER(audit_page, file) },     { NUMBER(audit_page, offset) }, { OWN(lines, "lines", audit_page, lines) },
-	{ FLAG(audit_page, more) },       { TEXT(audit_page, first) },    { TEXT(audit_page, last) },
+	{ NUMBER(audit_page, since_ms) },     { TEXT(audit_page, who) },
+	{ NUMBER(audit_page, series) },       { NUMBER(audit_page, file) },
+	{ NUMBER(audit_page, offset) },       { OWN(lines, "lines", audit_page, lines) },
+	{ FLAG(audit_page, more) },           { TEXT(audit_page, first) },
+	{ TEXT(audit_page, last) },           { NUMBER(audit_page, kind) },
+	{ TEXT(audit_page, text) },           { NUMBER(audit_page, port), .most = UINT16_MAX },
+	{ NUMBER(audit_page, after_seq) },    { NUMBER(audit_page, last_seq) },
+	{ NUMBER(audit_page, enough_seq) },   { NUMBER(audit_page, n_kept) },
+	{ NUMBER(audit_page, manager) },      { NUMBER(audit_page, gap_since_ms) },
+	{ NUMBER(audit_page, gap_until_ms) },
 };
 RECORD_OF(audit_page, "a page of the audit record");
 
@@ -1575,6 +1602,8 @@ const struct message_body message_bodies[] = {
 	WHOLE(BACKUP_REQUEST, BACKUP_REQUEST, empty),
 	PART(BACKUP_REPLY, BACKUP_REPLY, state_part, state_part),
 	PART(RESTORE_REQUEST, RESTORE_REQUEST, state_part, state_part),
+	PART(SAVED_STATE_REQUEST, SAVED_STATE_REQUEST, saved_state, saved_state),
+	PART(SAVED_STATE_REPLY, SAVED_STATE_REPLY, saved_state, saved_state),
 	WHOLE(STALE, STALE, empty),
 	WHOLE(INVITATION, INVITATION, empty),
 	WHOLE(PATH_ASK, PATH_ASK, path_ask),
@@ -1592,6 +1621,7 @@ const struct message_body message_bodies[] = {
 	WHOLE(SIGHTINGS_REQUEST, SIGHTINGS_REQUEST, last_seen_request),
 	WHOLE(SIGHTINGS_REPLY, SIGHTINGS_REPLY, last_seen_reply),
 	PART(AUDIT_REQUEST, AUDIT_REQUEST, audit_page, audit),
+	PART(ARCHIVE_REQUEST, ARCHIVE_REQUEST, audit_page, audit),
 	PART(AUDIT_REPLY, AUDIT_REPLY, audit_page, audit),
 	WHOLE(SHARES_REQUEST, SHARES_REQUEST, shares_request),
 	WHOLE(SHARES_REPLY, SHARES_REPLY, shares_reply),
@@ -1606,6 +1636,7 @@ const struct message_body message_bodies[] = {
 	PART(ISSUER_REPLY, ISSUER_REPLY, issuer_change, issuer_change),
 	PART(REPAIR_REQUEST, REPAIR_REQUEST, repair_request, repair),
 	PART(VIP_MOVE_REQUEST, VIP_MOVE_REQUEST, vip_move, vip_move),
+	PART(USAGE_REPORT, USAGE_REPORT, usage_report, usage),
 	PART(SAMPLE_REQUEST, SAMPLE_REQUEST, dip_sample, sample),
 	PART(SAMPLE_REPORT, SAMPLE_REPORT, dip_sample, sample),
 	PART(OWNER_REPORTS, OWNER_REPORTS, owner_reports, owner_reports),

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/bpf/cache/usage_layout.h"
 #include "common/dpdk/packet_filter.h"
 #include "common/base/error.h"
 #include "common/dpdk/uplink/failover_watch.h"
@@ -85,6 +86,10 @@ void data_plane_use_flows(struct data_plane *dp, const struct flow_table *tables
 // before, which is the caller's and no worker reads any more; NULL: there was none.
 NODISCARD struct agent_config *data_plane_set_config(struct data_plane *dp, struct agent_config *config);
 
+// Makes the workers count usage in `ports`, which has USAGE_PORTS elements and outlives them, by a copy of this table.
+// Returns ERR_NO_MEMORY if out of memory.
+NODISCARD int data_plane_set_usage(struct data_plane *dp, struct usage_counts *ports, const struct site_table *site);
+
 // While it holds, the frames for the machine wait in the uplink's ring.
 void data_plane_hold_uplink(struct data_plane *dp, bool holds);
 
@@ -148,6 +153,9 @@ bool data_plane_has_failures(const struct data_plane *dp);
 
 // Up to `max` VIPs to which packets came by Fastpath (fastpath.h); returns how many it wrote.
 uint32_t data_plane_read_fastpath(const struct data_plane *dp, struct fastpath_vip *ret_vips, uint32_t max);
+
+// Returns true if state_dir has no room for further flows, or for the addresses of IPv6 flows.
+bool data_plane_lacks_state_room(const struct data_plane *dp);
 
 // What would become of a packet here (core/path/explain/agent_explain.h). ERR_NO_MEMORY; ERR_TIMEOUT: the worker does not answer.
 NODISCARD int data_plane_explain(struct data_plane *dp, const struct explain_query *query,

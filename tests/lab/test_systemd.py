@@ -133,7 +133,7 @@ class Systemd(Machines, LabTest):
         self.start(machine)
         eventually(self.lab.is_well, "the VMs are attached again")
         self.assert_unit_is_good(machine)
-        self.assert_writes_only(machine, "/run/ananta")
+        self.assert_writes_only(machine, "/run/ananta", "/var/log/ananta-agent")
         download = self.lab.start_download(self.vip)
         watch = self.watch("vm1-1", "tcp dport 8080")
         eventually(lambda: watch.packets() > 100, "the download runs")
@@ -152,7 +152,7 @@ class Systemd(Machines, LabTest):
         self.start(machine)
         eventually(self.lab.is_well, "it is a member again")
         self.assert_unit_is_good(machine)
-        self.assert_writes_only(machine, "/var/lib/ananta/manager", "/var/log/ananta")
+        self.assert_writes_only(machine, "/var/lib/ananta/manager", "/var/lib/ananta/manager-backups", "/var/log/ananta")
         before = machine.show("MainPID")
         machine.run("dpkg", "--install", machine.package)
         self.assertEqual(machine.show("MainPID", "ActiveState"), {**before, "ActiveState": "active"})
@@ -209,7 +209,7 @@ class Systemd(Machines, LabTest):
         eventually(lambda: self.lab.replicas() and "event=certificates-unusable" in machine.journal(), "it cannot read the key")
         machine.systemctl("reload", "ananta-manager")
         eventually(lambda: self.lab.replicas() and "event=certificates-loaded" in machine.journal(), "it has read the key")
-        self.assert_writes_only(machine, "/srv/private/raft", "/var/lib/ananta/manager", "/var/log/ananta")
+        self.assert_writes_only(machine, "/srv/private/raft", "/srv/private/raft-backups", "/var/lib/ananta/manager", "/var/log/ananta")
 
     def test_an_agent_has_its_socket_directly_in_run_and_its_key_in_a_home(self):
         machine = self.boot("host1", paths={"local_socket": "/run/agent.sock", "state_dir": "/dev/shm/ananta", "tls": "/root/100% tls"})
@@ -303,7 +303,7 @@ class OwnLabs(Machines):
         eventually(lambda: mux.show("MainPID") != pid and mux.state() == "active", "the mux has a new tap")
         for machine in (manager, host, mux):
             self.assert_unit_is_good(machine)
-        self.assert_writes_only(host, "/etc/bird", "/run/ananta")
+        self.assert_writes_only(host, "/etc/bird", "/run/ananta", "/var/log/ananta-agent")
 
     def test_af_packet_a_tap_and_a_vhost_user_socket_of_root_work_in_the_sandbox(self):
         self.lab = Labs.make("y", managers=1, muxes=1, hosts=1, vms=0, guests=2).up("--timeout", 120, "--driver", "af_packet")

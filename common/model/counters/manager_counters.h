@@ -91,6 +91,9 @@
 	X(log_last_index, GAUGE, "Index of the last entry in the manager's Raft log.") \
 	X(log_last_term, GAUGE, "Term of the last entry in the manager's Raft log.") \
 	X(disk_free_bytes, GAUGE, "Free space on the disk that holds the Raft log.") \
+	X(backup_age_us, GAUGE, "Age of the manager's newest backup of this site. Absent while it has none.") \
+	X(backup_failing, GAUGE, "1 while the manager cannot write its backups.") \
+	X(backups_bytes, GAUGE, "Size of all backups that the manager keeps.") \
 	X(data_lost, GAUGE, "1 if the manager has lost its data, and waits for a repair.") \
 	X(rivals, GAUGE, "Managers of this site that run apart from this manager's site.") \
 	X(log_room_bytes, GAUGE, "Disk space preallocated for the Raft log. Below 2 MiB, the disk counts as full.") \
@@ -125,8 +128,12 @@
 	X(issuer_generation, GAUGE, "A number that rises with each change of the issuers that this manager accepts.") \
 	X(issuer_renewal_days, GAUGE, "Days left when the issuer renews a certificate. 0 without an issuer.") \
 	X(issuer_replacing, GAUGE, "1 while the issuer is being replaced, and the old one is still accepted.") \
+	X(usage_rows, COUNTER, "Rows of usage that this manager has stored and acknowledged as the leader.") \
+	X(usage_reports_refused, COUNTER, "Usage reports that a full queue or disk has delayed.") \
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_span_us, GAUGE, "How long the audit record lasts once it has filled audit.max_mb. 0 while it has room.") \
+	X(archive_lines, COUNTER, "Events and changes of ports' holders that were written to the archive.") \
+	X(archive_lost, COUNTER, "Events and changes of ports' holders that could not be written to the archive.") \
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
 	X(muxes_unguarded, GAUGE, "Always 0, since agents guard the link-local sources of every mux.") \

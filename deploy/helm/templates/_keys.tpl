@@ -87,7 +87,7 @@ manager:
     cluster!: [{ id!: number, api!: text, raft!: text }]
     tls: text
     issuer: { dir!: text, life_s: number, grace_s: number, share: flag }
-    audit: { max_mb: number, max_days: number, file: text, syslog: flag }
+    audit: { max_mb: number, max_days: number, archive_mb: number, file: text, file_mb: number, syslog: flag }
     heartbeat_ms: number
     election_ms: number
 console:
@@ -158,6 +158,7 @@ agent:
     local_socket!: text
     state_dir!: text
     boot_state: flag
+    connection_log: { max_mb: number, max_days: number }
     max_vms: number
     max_flows: number
     max_dip_flows: number

@@ -3,6 +3,7 @@
 
 #include "manager/core/state/rules.h"
 #include "manager/io/access/access_service.h"
+#include "manager/io/backups/saved_states.h"
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
 #include "manager/io/joining/tenant_renewal.h"
@@ -37,6 +38,7 @@
 #include "manager/io/queries/state_query.h"
 #include "manager/io/health/traffic_service.h"
 #include "manager/io/queries/versions_query.h"
+#include "manager/io/services/usage_service.h"
 #include "manager/io/services/vip_moves.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/issuer_service.h"
@@ -181,6 +183,11 @@ static void on_audit_request(struct peer *p, struct message *m)
 	audit_service_on_request(p, m->request_id, &m->audit);
 }
 
+static void on_archive_request(struct peer *p, struct message *m)
+{
+	audit_service_on_archive_request(p, m->request_id, &m->audit);
+}
+
 static void on_stale(struct peer *p, struct message *m)
 {
 	read_barriers_on_stale(p, &m->fencing_token);
@@ -223,6 +230,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                            .take_of_node = traffic_service_on_sample },
 		[MESSAGE_OWNER_REPORTS] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
 		                            .take_of_node = history_watch_on_reports },
+		[MESSAGE_USAGE_REPORT] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
+		                           .take_of_node = usage_service_on_report },
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_explain_reply },
 		// The leader answers without a read barrier: the answer comes from muxes and agents, not from the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .take = on_explain_request },
@@ -249,6 +258,9 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_BACKUP_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .is_query = true,
 		                             .take = on_backup_request }, // it holds keys
 		[MESSAGE_RESTORE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .take = on_restore_request },
+		[MESSAGE_SAVED_STATE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true,
+		                                  .take = saved_states_on_request },
+		[MESSAGE_SAVED_STATE_REPLY] = { TO_NODES, .is_report = true, .take = saved_states_on_reply },
 		[MESSAGE_CAPTURE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true,
 		                              .take = on_capture_request }, // it shows what tenants send
 		[MESSAGE_CAPTURE_REPLY] = { TO_NODES, .is_report = true, .take_of_node = capture_service_on_reply },
@@ -268,6 +280,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                               .is_in_copy = true, .take = traffic_service_answer },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .omits_schema = true,
 		                            .take = on_audit_request },
+		[MESSAGE_ARCHIVE_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .is_in_copy = true,
+		                              .omits_schema = true, .take = on_archive_request },
 		[MESSAGE_LEAVE_REQUEST] = { TO_NODES, .needs_leader = true, .is_report = true, .take = leaving_on_request },
 		[MESSAGE_JOIN_REQUEST] = { TO(IDENTITY_TENANT) | TO(IDENTITY_GATEWAY), .needs_leader = true,
 		                           .is_for_expired = true, .is_query = true, .omits_schema = true,

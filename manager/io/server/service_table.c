@@ -1,6 +1,8 @@
 // The services of a manager.
 #include "manager/io/access/access_service.h"
 #include "manager/io/access/callers.h"
+#include "manager/io/backups/auto_backups.h"
+#include "manager/io/backups/saved_states.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/lineage/rival_service.h"
@@ -50,6 +52,7 @@
 #include "manager/io/health/traffic_service.h"
 #include "manager/io/services/source_service.h"
 #include "manager/io/services/trouble_events.h"
+#include "manager/io/services/usage_service.h"
 #include "manager/io/services/vip_moves.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/admission.h"
@@ -95,6 +98,7 @@ const struct service *const services[] = {
 	&overload_service_hooks,
 	&trouble_events_hooks,
 	&traffic_service_hooks,
+	&usage_service_hooks,
 	&commands_hooks,
 	&backup_service_hooks,
 	&streams_hooks,
@@ -112,6 +116,8 @@ const struct service *const services[] = {
 	&last_seen_hooks,
 	&long_work_hooks,
 	&descriptors_hooks,
+	&auto_backups_hooks,
+	&saved_states_hooks,
 	&shares_hooks,
 	// The end.
 	nullptr,

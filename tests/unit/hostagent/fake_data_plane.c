@@ -116,8 +116,8 @@ int data_plane_vm_events_fd(const struct data_plane *dp)
 
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
 {
-	strcpy(ret_values[0].name, "rx_packets");
-	ret_values[0].value = 7;
+	if (max > 0)
+		ret_values[0] = (struct counter){ .name = "rx_packets", .value = 7 };
 	return 1;
 }
 
@@ -165,6 +165,12 @@ void data_plane_pass_anywhere(struct data_plane *dp)
 
 void data_plane_open_machine(struct data_plane *dp)
 {
+}
+
+int data_plane_set_usage(struct data_plane *dp, struct usage_counts *ports, const struct site_table *site)
+{
+	dp->usage = ports;
+	return 0;
 }
 
 void data_plane_synchronize(struct data_plane *dp)
@@ -260,6 +266,11 @@ uint32_t data_plane_shards(const struct data_plane *dp)
 uint64_t data_plane_count_drops(const struct data_plane *dp, enum drop_reason reason)
 {
 	return dp->drops[reason];
+}
+
+bool data_plane_lacks_state_room(const struct data_plane *dp)
+{
+	return dp->lacks_state_room;
 }
 
 bool data_plane_has_flows(const struct data_plane *dp)

@@ -9,6 +9,7 @@
 struct data_plane {
 	struct agent_config *config;
 	uint32_t n_configs; // how many it was given
+	struct usage_counts *usage; // where the workers would count
 	uint32_t n_tended;
 	uint32_t n_scan_slices; // that were asked for
 	enum vm_port_state state; // of all ports, as what follows
@@ -32,6 +33,7 @@ struct data_plane {
 	struct snat_dip_status snat; // of slot 1, when it has a DIP
 	uint32_t n_held;
 	uint64_t drops[DROP_REASON_COUNT];
+	bool lacks_state_room;
 	uint32_t dip_flows; // of the DIP in `snat`
 };
 

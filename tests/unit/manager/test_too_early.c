@@ -173,6 +173,22 @@ START_TEST(a_vm_without_an_address_and_hosts_for_all_tenants_wait_for_all_manage
 }
 END_TEST
 
+START_TEST(the_connection_log_waits_for_all_programs)
+{
+	begin();
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	CHECK_RUN(ATTACH(1) " && ctl vip create web --address 203.0.113.10 --port 80 --to vm1", 3, "created");
+	CHECK_RUN("ctl vip set web --connection-log all", 1, "knows schema 16, not 17");
+	CHECK_RUN("ctl tenant set shop --connection-log all", 1, "knows schema 16, not 17");
+	upgrade_manager();
+	CHECK_RUN("ctl tenant set shop --connection-log all", 0, "raises the site's schema");
+	CHECK_RUN("ctl tenant list -o json", 0, "\"connection_log\": \"all\"");
+	CHECK_RUN("ctl vip set web --connection-log all", 0, "applied");
+	ck_assert(!connect_mux(SCHEMA_OLDEST));
+	end();
+}
+END_TEST
+
 START_TEST(a_connection_limit_waits_for_all_programs)
 {
 	begin();
@@ -245,4 +261,4 @@ SUITE_MAIN("too early", vms_are_closed_only_from_finalize_on_and_once_all_nodes_
            a_mux_of_the_previous_release_stays_in_a_finalized_site_that_has_inherited_nothing,
            a_third_priority_and_a_second_instance_wait_for_all_programs, a_connection_limit_waits_for_all_programs,
            a_vm_without_an_address_and_hosts_for_all_tenants_wait_for_all_managers,
-           finalize_waits_for_a_mux_that_would_miss_an_inherited_value)
+           the_connection_log_waits_for_all_programs, finalize_waits_for_a_mux_that_would_miss_an_inherited_value)

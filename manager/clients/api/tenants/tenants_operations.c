@@ -36,6 +36,8 @@ static const struct operation operations[] = {
 		  ARG("exempt", ARG_JSON, IN_BODY,
 	          "The ports and protocols that its VMs may connect to in spite of `walls.blocked`, like `25` or `all`.",
 	          .shape = "[string]|null"),
+		  ARG("connection_log", ARG_WORD, IN_BODY, "`all` logs the connections of its VMs and VIPs.",
+	          .shape = "'none'|'all'"),
 		  ARG_IF_VERSION, ARG_DRY_RUN, ARG_WAIT),
 	  .result = "{tenant: string, ...Change}",
 	  .run = tenants_set },
@@ -57,6 +59,20 @@ static const struct operation operations[] = {
 	  .result = "{items: [TenantTraffic], next: string|null, hosts_missing: integer, sampled_ms: integer}",
 	  .is_shared = true,
 	  .run = tenants_sum_traffic },
+	{ .name = "tenant.usage",
+	  .method = "GET",
+	  .path = "/v1/usage",
+	  .summary = "Sum the traffic by which tenants are billed",
+	  .text = "The period has whole days in UTC, and is this month by default. Deleted VMs and tenants are included.",
+	  .arguments = ARGUMENTS(ARG("tenant", ARG_TEXT, IN_QUERY, "Only this tenant."),
+	                         ARG("month", ARG_TEXT, IN_QUERY, "A month like 2026-11, `this` or `last`."),
+	                         ARG("since", ARG_TEXT, IN_QUERY, "The first day, like 2026-11-24."),
+	                         ARG("until", ARG_TEXT, IN_QUERY, "The last day. With `since`, the default is today."),
+	                         ARG("vms", ARG_FLAG, IN_QUERY, "Return an item for each NIC of a VM, and each server.")),
+	  .result = "{items: [Usage], first_day: string, last_day: string, hosts_missing: integer, "
+	            "warnings: [string] (The managers' files lack a part of the period.)}",
+	  .is_shared = true,
+	  .run = tenants_sum_usage },
 	{ 0 },
 };
 
@@ -64,10 +80,15 @@ static const struct shape shapes[] = {
 	{ "Tenant",
 	  "{tenant: string, max_vips: integer|null, max_endpoints: integer|null, max_ports: integer|null, max_groups: "
 	  "integer|null, max_mb: integer|null, max_networks?: integer|null, max_addresses?: integer|null, "
-	  "exempt?: [string] (From `walls.blocked`), "
+	  "exempt?: [string] (From `walls.blocked`), connection_log?: 'all', "
 	  "vips: integer, endpoints: integer, ports: integer, groups: integer, bytes: integer, history_bytes: "
 	  "integer|null, events: integer|null, connections: integer|null, requests: integer|null, delayed: integer|null}",
 	  "A tenant's quotas, and what it uses of the site and of the leader." },
+	{ "Usage",
+	  "{tenant: string, vm?: string, address?: string, internet_packets_in: integer, internet_bytes_in: integer, "
+	  "internet_packets_out: integer, internet_bytes_out: integer, site_packets_in: integer, site_bytes_in: integer, "
+	  "site_packets_out: integer, site_bytes_out: integer}",
+	  "The packets and IP bytes that a tenant or a VM has received (in) and sent (out)." },
 	{ "TenantTraffic", "{tenant: string, failed: integer, ...VipVolume}", "The traffic of a tenant's VIPs." },
 	{ 0 },
 };

@@ -60,6 +60,11 @@ static const char *format_detail(const json_t *record, char *buf)
 	const char *key;
 	json_t *value;
 	buf[0] = '\0';
+	if (json_given(record, "diff") != nullptr) {
+		SCOPED_PTR(free) char *diff = json_dumps(json_object_get(record, "diff"), JSON_COMPACT | JSON_ENCODE_ANY);
+		prose_append(buf, DETAIL_BYTES, "%s", diff != nullptr ? diff : "");
+		return buf;
+	}
 	if (!json_is_object(after))
 		return json_get_text(record, "text");
 	json_object_foreach(after, key, value)
@@ -186,8 +191,10 @@ static enum status show_audit(struct cli *cli, const char *operand)
 		cli_complain("since %s", utc_format(walk.wanted.since_ms, (char[UTC_TEXT_BYTES]){ 0 }));
 	if (!cli->options->is_json)
 		all.table = table_create("TIME WHO FROM WHAT OBJECT DETAIL");
-	const enum status status = collect_records(cli, &walk, &all);
-	return status != STATUS_DONE ? status : print_records(&all);
+	enum status status = collect_records(cli, &walk, &all);
+	if (status == STATUS_DONE)
+		status = print_records(&all);
+	return status == STATUS_DONE && walk.n_answers < walk.n_asked ? STATUS_UNREACHABLE : status;
 }
 
 // clang-format off

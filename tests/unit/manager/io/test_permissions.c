@@ -36,6 +36,8 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_TRANSFER_REQUEST, "O" },
 		{ MESSAGE_BACKUP_REQUEST, "O" },
 		{ MESSAGE_RESTORE_REQUEST, "O" },
+		{ MESSAGE_SAVED_STATE_REQUEST, "O" },
+		{ MESSAGE_SAVED_STATE_REPLY, "XA" },
 		{ MESSAGE_OVERLOAD, "X" },
 		{ MESSAGE_PATH_REPORT, "X" },
 		{ MESSAGE_EXPLAIN_REQUEST, "MOVT" },
@@ -56,6 +58,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_VIP_EDIT_REQUEST, "OT" },
 		{ MESSAGE_FINDINGS_REQUEST, "MOVPT" },
 		{ MESSAGE_AUDIT_REQUEST, "OV" },
+		{ MESSAGE_ARCHIVE_REQUEST, "MOVT" },
 	};
 	struct store store;
 	struct error err;
