@@ -1,4 +1,24 @@
-"""Defects as search-and-replace edits, and the lists that hold them (README.md has the format)."""
+"""Defects as search-and-replace edits, and the lists that hold them. A list is a file AREA.defects:
+
+    defect: A rollback of the settings to a version from before finalize closes the walls.
+    -       inherited_apply(inherited, node->v.settings);
+    tests: test-manager-inherited
+
+    defect:      begins a defect, with one sentence on its effect for users
+    -, +         the edit, as in a patch. A line with a blank or a tab in front is context
+    @@           begins another edit of the same defect
+    in:          the folder to search, one of FOLDERS. The default is all of them
+    tests:       the tests that should find it: programs (test-mux-gate) and lab tests (lab:'a regular expression')
+    survives:    why no test can find it
+    #            a comment
+
+An edit names no file, so it still applies after files move. Its text must occur exactly once in the sources (C and proto/), ignoring line breaks and
+indentation. If it occurs more often, add context such as the function's signature.
+
+List only the tests that target this kind of defect. They run in order of duration until one fails. Lab tests need root and the machine to themselves.
+A filter that begins with "kubernetes " names tests of that suite, which need Kubernetes and etcd in PATH. lab:'splits NAME' and lab:'rollbacks NAME' name a
+history in tests/histories, and lab:'pair OPTIONS' runs the model of a pair.
+"""
 
 import collections
 import dataclasses

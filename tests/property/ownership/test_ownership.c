@@ -1,5 +1,14 @@
-// VMs, VIPs, rules and hosts change at random, and packets obey the present owners and rules
-// (tests/property/ownership/README.md).
+// VMs, VIPs, rules and hosts change at random, and packets obey the present owners and rules.
+//
+// The test runs the real cores of the managers, one mux and three agents, with two tenants, five DIPs and three VIPs. A
+// naive model checks the packets after each random step. No packet may pass against the present owners, rules and
+// default firewalls, and each allowed connection of a reachable VM must work.
+//
+// On a violation, the test removes the steps that do not matter, and prints the rest with the seed. `tests/run
+// ownership` takes 1,000,000 steps, or `ANANTA_MODEL_STEPS`.
+//
+// The test stands in for Raft, the failure detectors and libvirt's hook. It has no ICMP, fragments, VMs with several
+// DIPs, or crashes in the second after a move. It does not check what a revoked host delivers to its own VMs.
 #include <stdarg.h>
 
 #include "tests/property/ownership/trial.h"

@@ -1,5 +1,12 @@
-// Three networks share one prefix while they, their VMs, VIPs, routes and hosts change at random. No packet may cross
-// from one to another, and each allowed connection must work (tests/property/ownership/README.md).
+// Three networks share one prefix while they, their VMs, VIPs, routes and hosts change at random.
+//
+// The test uses the cores of the ownership test with a model of its own. The model knows only private addresses, so the
+// choice of blocks cannot mislead it. One packet in five is forged: it has a hidden DIP or somebody else's source. No
+// packet may pass from one network to another except through a public VIP, and no VM may see a hidden DIP. Each allowed
+// connection must work, unless it depends on a host that is cut off. A VM with an allocated address must inherit
+// nothing from a deleted one.
+//
+// `tests/run networks` takes 1,000,000 steps. The model has no outside addresses and no `walls.open`.
 #include <stdarg.h>
 
 #include "tests/property/ownership/networks/trial.h"
