@@ -157,7 +157,7 @@ static json_t *merge_results(json_t *ip4, json_t *ip6)
 		else if (strcmp(key, "left_out") == 0 || strcmp(key, "kernel_only") == 0)
 			json_integer_set(own, json_integer_value(own) + json_integer_value(value));
 		else if (strcmp(key, "hosts_missing") == 0 && json_integer_value(value) > json_integer_value(own))
-			json_object_set(merged, key, value);
+			json_integer_set(own, json_integer_value(value));
 		else
 			for (size_t i = 0; i < json_array_size(value); i++)
 				if (strcmp(key, "items") == 0 || !has_item(own, json_array_get(value, i)))

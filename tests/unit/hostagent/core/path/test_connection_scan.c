@@ -297,8 +297,8 @@ START_TEST(closed_connections_give_way_in_a_table_that_cannot_grow)
 	flow_table_set_usable(&f.agent.flows, USABLE);
 	f.agent.flows.cannot_grow = true;
 	agent_flows_follow_reserve(&f.agent);
-	for (uint16_t port = 4000; port < 4000 + 4 * USABLE; port++) {
-		open_from(CLIENT, port, VIP, VM0);
+	for (uint32_t port = 4000; port < 4000 + 4 * USABLE; port++) {
+		open_from(CLIENT, (uint16_t)port, VIP, VM0);
 		for (struct flow_entry *e = f.agent.flows.entries; e < f.agent.flows.entries + USABLE; e++)
 			if (e->state == FLOW_SYN)
 				agent_flow_change_state(&f.agent, e, FLOW_CLOSED);

@@ -196,7 +196,7 @@ START_TEST(a_command_names_members_and_leaves_what_only_looks_like_one)
 	CHECK_RUN(DB("198.18.0.9") "ctl vip apply -f -", 0, "vip 10.0.0.200%prod ");
 	CHECK_RUN("ctl vip show db", 0, "vip      10.0.0.200%prod\n", "a=198.18.0.9\n", " 10.0.0.2%prod ");
 	CHECK_RUN(DB("198.18.0.10") "ctl vip plan -f -", 4, "vip 10.0.0.200%prod of", "198.18.0.9", "198.18.0.10");
-	CHECK_RUN("ctl fastpath off --vip db && ctl fastpath show", 0, "of 10.0.0.200%prod is off", "\n10.0.0.200%prod ");
+	CHECK_RUN("ctl fastpath off --vip db && ctl fastpath show", 3, "of 10.0.0.200%prod is off", "\n10.0.0.200%prod ");
 	CHECK_RUN("ctl vip delete db --dry-run", 4, "vip 10.0.0.200%prod of");
 	CHECK_RUN("ctl vip delete db", 0, "vip 10.0.0.200%prod deleted");
 	cluster_end(&cluster);
