@@ -92,11 +92,13 @@
 	  "let IP protocols 4 and 41 pass between muxes and hosts: routers, switches and firewalls. The host also needs " \
 	  "a gateway for each of its address families") \
 	TROUBLE(FAMILY_MISSING, "family-missing", FAIL, ROUTES, \
-	  "give the hosts, muxes and routers that family (docs/guides/maintenance.md), or take it out of the VMs' network", \
+	  "give the hosts, muxes and routers that family (docs/guides/maintenance.md), or take it out of the " \
+	  "VMs' network", \
 	  "mux", "this host lacks the [address family](routers.md#unreached-prefixes) of some of its VMs. Up to 4 hosts") \
 	TROUBLE(PREFIX_UNREACHED, "prefix-unreached", FAIL, ROUTES, \
 	  "let every router accept that route from the host (`--vm-prefixes` of `anantactl router config`), and let IP " \
-	  "protocols 4 and 41 pass to it. With locators, give the host a prefix of that family: `anantactl host prefix add`", \
+	  "protocols 4 and 41 pass to it. With locators, give the host a prefix of that family: " \
+	  "`anantactl host prefix add`", \
 	  "mux", "its probes do not reach one of this host's prefixes. Up to 4 hosts") \
 	TROUBLE(NETWORKS_UNROUTED, "networks-unrouted", FAIL, ROUTES, \
 	  "let the routers accept that prefix from the muxes (`--network-prefixes` of `anantactl router config`)", "mux", \
@@ -179,7 +181,8 @@
 	  "a [gateway](../guides/uplinks.md#gateways) is alive but may not deliver, so the node uses the others") \
 	TROUBLE(GATEWAY_DRAINED, "gateway-drained", WARN, GATEWAYS, \
 	  "end the router's graceful shutdown after its maintenance", "mux, host", \
-	  "a gateway [is drained](../guides/routers.md#drain-a-leaf), or has stopped since, so the node prefers the others") \
+	  "a gateway [is drained](../guides/routers.md#drain-a-leaf), or has stopped since, so the node prefers " \
+	  "the others") \
 	FINDING(HOST_AWAY, "host-away", WARN, HOSTS, LOOK_THERE) \
 	FINDING(HOST_AWAITED, "host-awaited", WARN, HOSTS, \
 	  "start ananta-agent there, with the name and address that `anantactl host show` prints") \

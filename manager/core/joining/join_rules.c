@@ -319,7 +319,8 @@ static int expand_address(const struct join_facts *f, const struct token *token,
 		put.node.addr6 = m->addr6;
 		TRY(change_list_append(changes, &put));
 	}
-	TRY(changes->n > n_before ? append_use(*token, changes, err) : change_list_append_copy(changes, OBJECT_TOKEN, token));
+	TRY(changes->n > n_before ? append_use(*token, changes, err)
+	                          : change_list_append_copy(changes, OBJECT_TOKEN, token));
 	const struct join *record = lookup_by_name(f->store, OBJECT_JOIN, m->name);
 	if (record == nullptr) { // a restored site has none, so the token takes its place
 		change_fini(&changes->items[0]);

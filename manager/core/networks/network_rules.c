@@ -285,8 +285,8 @@ static int check_families(const struct store *store, const struct network *netwo
 		const struct ip_addr *addr = &network->subnets[i].addr;
 		if (network->blocks[i].bits == 0 && do_hosts_lack_family(store, addr))
 			return error_set(err, ERR_CONFLICT,
-			                 "subnets[%u]: no host has an IPv%d address, so its VMs could not reach each other; leave it "
-			                 "out, or have an operator add that family: docs/guides/maintenance.md",
+			                 "subnets[%u]: no host has an IPv%d address, so its VMs could not reach each other; "
+			                 "leave it out, or have an operator add that family: docs/guides/maintenance.md",
 			                 i, ip_addr_is_v4(addr) ? 4 : 6);
 	}
 	return 0;

@@ -4,7 +4,7 @@
 // The mux sorts the attached DIPs by their host and by the prefix that their tunnels go to. In each pass it tests one
 // DIP of each such pair, and takes the next DIP in the next pass, unless the test has failed:
 //
-//   probe the DIP --lost--> ask the host --yes--> PATH_PROBES_DECISIVE probes --all lost--> ask again --yes--> unreached
+//   probe the DIP --lost--> ask the host --yes--> ten more probes --all lost--> ask again --yes--> unreached
 //
 // The host is asked whether it expects packets at that DIP, since it announces no route for a VM whose port is closed.
 // A host that does not answer at all is left to the path probes. The mux also pings each of networks.prefixes that has
@@ -12,7 +12,7 @@
 //
 // The muxes share the hosts as they share the VIPs (dip_probes.h), so a host gets at most five probes for each prefix
 // in a pass, however many muxes and VMs there are.
-// Cost of a step: PREFIX_PROBES_PER_STEP probes and PREFIX_PROBES_LOOKS DIPs at most. Memory: 200 bytes for each prefix.
+// Cost of a step: PREFIX_PROBES_PER_STEP probes and PREFIX_PROBES_LOOKS DIPs at most. Memory: 200 bytes a prefix.
 // Pure: the caller steps every PATH_PROBES_STEP_US. Threads: the control thread.
 #pragma once
 

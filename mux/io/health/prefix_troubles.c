@@ -29,7 +29,8 @@ static void describe_verdict(const struct probed_prefix *x, char object[NAME_BYT
 		            IP_PREFIX_TEXT(&prefix));
 	} else if (x->verdict == PREFIX_MUXES_LACK_FAMILY) {
 		text_format(object, NAME_BYTES, "IPv%d", version);
-		text_copy(cause, EVENT_CAUSE_BYTES, "VMs use it, but no mux has such an address to test or relay their packets");
+		text_copy(cause, EVENT_CAUSE_BYTES,
+		          "VMs use it, but no mux has such an address to test or relay their packets");
 	} else if (x->key.host[0] != '\0') {
 		text_format(cause, EVENT_CAUSE_BYTES, "it answers, but no packet reaches its VMs in %s, such as %s",
 		            IP_PREFIX_TEXT(&prefix), IP_PREFIX_TEXT(&route));

@@ -1,5 +1,5 @@
-// Sums up what the muxes report about the prefixes and families of VMs. Several muxes test each host, and a fault is one
-// finding, about the host or the prefix.
+// Sums up what the muxes report about the prefixes and families of VMs. Several muxes test each host, and a fault is
+// one finding, about the host or the prefix.
 #include <string.h>
 
 #include "common/base/scope.h"

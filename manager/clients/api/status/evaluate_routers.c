@@ -132,8 +132,8 @@ static int add_lost_routers(const struct node_list *nodes, json_t *counts, struc
 		const char *kind = node->role == ROLE_MUX ? "mux" : "host";
 		text_format(command, sizeof command, "%s show %s", kind, node->name);
 		if (name_lost_router(node, (char[NAME_BYTES]){}))
-			TRY(findings_add(f, FAULT_ROUTER_DOWN, 0, router, command, "%lld nodes get no answer from it, such as %s %s",
-			                 n, kind, node->name));
+			TRY(findings_add(f, FAULT_ROUTER_DOWN, 0, router, command,
+			                 "%lld nodes get no answer from it, such as %s %s", n, kind, node->name));
 		else
 			TRY(findings_add(f, FAULT_BGP_DOWN, 0, router, command,
 			                 "%lld nodes have no BGP session with it, such as %s %s: %s", n, kind, node->name,

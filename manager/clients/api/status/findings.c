@@ -114,7 +114,8 @@ static void link_effects(struct findings *f)
 		const struct finding *cause = &f->items[json_integer_value(index)];
 		memcpy(effect->cause, cause->object, sizeof effect->cause);
 		memcpy(effect->repair, cause->repair, sizeof effect->repair);
-		effect->is_summed_up = cause->kind == &fault_rows[FAULT_ROUTER_DOWN] || cause->kind == &fault_rows[FAULT_BGP_DOWN];
+		effect->is_summed_up =
+			cause->kind == &fault_rows[FAULT_ROUTER_DOWN] || cause->kind == &fault_rows[FAULT_BGP_DOWN];
 	}
 }
 

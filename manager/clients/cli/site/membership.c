@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/scope.h"
+#include "common/model/value_text.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/site/cluster.h"
 #include "manager/clients/cli/site/configs.h"
@@ -163,13 +164,23 @@ int membership_enrol(struct site *s, const struct site_facts *f, const struct in
 	return write_reply(&reply, s->pending & reply.roles, requests.pairs, f->has_operator, err);
 }
 
-int membership_add_address(const struct site *s, const struct site_facts *f, const struct invitation *i, unsigned roles,
+int membership_add_address(const struct site *s, const struct site_facts *f, const struct invitation *i,
                            struct error *err)
 {
-	SCOPED(enrol_reply_fini) struct join_reply reply = {};
-	struct enrolment e = make_enrolment(s, f, i, (struct pki_pair[JOIN_ROLES]){});
-	e.roles = roles;
-	return enrol_join(&e, &reply, err);
+	const unsigned nodes = s->roles & (1u << JOIN_MUX | 1u << JOIN_AGENT);
+	if (i != nullptr && !f->has_operator) {
+		SCOPED(enrol_reply_fini) struct join_reply reply = {};
+		struct enrolment e = make_enrolment(s, f, i, (struct pki_pair[JOIN_ROLES]){});
+		e.roles = nodes;
+		return enrol_join(&e, &reply, err);
+	}
+	SITE_EACH_ROLE (role, nodes) {
+		json_t *args =
+			json_pack("{s:s, s:[s, s]}", "name", s->name, "addresses", IP_ADDR_TEXT(&s->addresses[0].prefix.addr),
+		              IP_ADDR_TEXT(&s->addresses[1].prefix.addr));
+		TRY(site_cluster_call(role == JOIN_MUX ? "mux.set" : "host.set", args, err));
+	}
+	return 0;
 }
 
 // ---- leaving ----

@@ -27,9 +27,10 @@ NODISCARD int membership_enrol(struct site *s, const struct site_facts *f, const
                                struct error *err);
 void membership_forget_requests(unsigned roles);
 
-// Uses the token to give the machine's nodes, which `roles` names, the addresses of `s`. A repetition costs no use.
+// Tells the managers both addresses of the machine's nodes: as its operator if it has one, and otherwise with the
+// invitation's token. A repetition costs no use of the token.
 NODISCARD int membership_add_address(const struct site *s, const struct site_facts *f, const struct invitation *i,
-                                     unsigned roles, struct error *err);
+                                     struct error *err);
 
 // Reads the signing request and key that wait in a directory, or creates and writes them if there are none. The caller
 // frees *request with pki_pair_fini.

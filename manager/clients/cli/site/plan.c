@@ -298,7 +298,8 @@ static void plan_bird(const struct site_facts *f, struct site_plan *p)
 static void plan_fabric(const struct site_facts *f, struct site_plan *p)
 {
 	const enum join_role role = fabric_role(p->site.roles);
-	const bool is_outdated = f->roles[role].has_config && f->fabric.changes_config && !second_family_is_added(f, &p->site);
+	const bool is_outdated =
+		f->roles[role].has_config && f->fabric.changes_config && !second_family_is_added(f, &p->site);
 	if (is_outdated) {
 		site_plan_add(p, STEP_STOP, 1u << role, "stop %s.service", site_roles[role].program);
 		site_plan_add(p, STEP_CONFIG, 1u << role, "update %s", site_roles[role].config);

@@ -5,15 +5,16 @@
 #include "common/model/value_text.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/cli/site/choice.h"
-#include "manager/clients/cli/site/cluster.h"
-#include "manager/clients/cli/site/plan.h"
 
 enum { NODES = 1 << JOIN_MUX | 1 << JOIN_AGENT, FILE_BYTES = 1 << 16 };
 
 bool second_family_is_added(const struct site_facts *f, const struct site *next)
 {
 	const bool had_both = f->site.addresses[0].is_set && f->site.addresses[1].is_set;
-	return site_certified_roles(f) != 0 && !had_both && next->addresses[0].is_set && next->addresses[1].is_set;
+	bool is_member = false;
+	SITE_EACH_ROLE (role, f->site.roles & ~f->site.pending)
+		is_member |= f->roles[role].has_certificate;
+	return is_member && !had_both && next->addresses[0].is_set && next->addresses[1].is_set;
 }
 
 static int find_shared_address(const struct site_facts *f, const struct site *s, const struct ip_addr *addr,
@@ -21,8 +22,9 @@ static int find_shared_address(const struct site_facts *f, const struct site *s,
 {
 	const struct machine_address *a = choice_find_address(&f->network, s->interface, addr);
 	if (a == nullptr)
-		return error_set(err, ERR_INVALID, "--address: %s does not have %s; give an address that the machine has already",
-		                 s->interface, IP_ADDR_TEXT(addr));
+		return error_set(err, ERR_INVALID,
+		                 "--address: %s does not have %s; give an address that the machine has already", s->interface,
+		                 IP_ADDR_TEXT(addr));
 	if (a->is_fleeting)
 		return error_set(err, ERR_INVALID, "--address: %s is temporary or deprecated; give a stable one",
 		                 IP_ADDR_TEXT(addr));
@@ -38,11 +40,12 @@ int second_family_choose(const struct site_request *r, const struct site_facts *
 	if (s->addresses[is_ip6].is_set || ip_addr_is_unspecified(&r->addresses[is_ip6]) || f->is_pod)
 		return 0;
 	const bool adds_bird = r->fabric.as != 0 && s->bird_roles == 0;
-	if (s->stage != SITE_MEMBER || ((r->roles | s->roles) & ~site_certified_roles(f)) != 0 || adds_bird)
+	const bool adds_role = (r->roles & ~s->roles) != 0 || s->pending != 0 || f->cluster.is_removed;
+	if (s->stage != SITE_MEMBER || adds_role || adds_bird)
 		return error_set(err, ERR_INVALID, "--address: add %s in a run of its own, which adds no role and no BGP",
 		                 IP_ADDR_TEXT(&r->addresses[is_ip6]));
 	if (site_is_dedicated(s) && r->fabric.n_uplinks == 0)
-		return error_set(err, ERR_INVALID, "--address: give --uplink and the other options again, with a --gateway for %s",
+		return error_set(err, ERR_INVALID, "--address: repeat --uplink and the other options, with a --gateway for %s",
 		                 IP_ADDR_TEXT(&r->addresses[is_ip6]));
 	if (!site_is_dedicated(s))
 		TRY(find_shared_address(f, s, &r->addresses[is_ip6], &address, err));
@@ -65,19 +68,6 @@ void second_family_plan(const struct site_facts *f, struct site_plan *p)
 		site_plan_add(p, STEP_WAIT, 1u << role, "wait until the %s serves", site_roles[role].name);
 	}
 	site_plan_add(p, STEP_CLAIM, 0, "record %s in " SITE_DIR "/" SITE_RECORD, address);
-}
-
-int second_family_register(const struct site *s, const struct site_facts *f, const struct invitation *i,
-                           struct error *err)
-{
-	if (i != nullptr && !f->has_operator)
-		return membership_add_address(s, f, i, s->roles & NODES, err);
-	SITE_EACH_ROLE (role, s->roles & NODES) {
-		json_t *args = json_pack("{s:s, s:[s, s]}", "name", s->name, "addresses",
-		                         IP_ADDR_TEXT(&s->addresses[0].prefix.addr), IP_ADDR_TEXT(&s->addresses[1].prefix.addr));
-		TRY(site_cluster_call(role == JOIN_MUX ? "mux.set" : "host.set", args, err));
-	}
-	return 0;
 }
 
 void second_family_configure(const struct site_facts *f, const struct site *next, json_t *config)

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "manager/clients/cli/site/inputs.h"
-#include "manager/clients/cli/site/membership.h"
 #include "manager/clients/cli/site/step_list.h"
 
 // Returns true if `next` has an address of a family that the machine's record lacks.
@@ -18,10 +17,6 @@ NODISCARD int second_family_choose(const struct site_request *r, const struct si
 
 // Adds the steps for p->site, if it has a new family. They include the request's other changes of the configuration.
 void second_family_plan(const struct site_facts *f, struct site_plan *p);
-
-// Tells the managers the machine's addresses: as its operator if it has one, and otherwise with the invitation's token.
-NODISCARD int second_family_register(const struct site *s, const struct site_facts *f, const struct invitation *i,
-                                     struct error *err);
 
 // Puts the machine's addresses into a node's configuration, if it has a new family.
 void second_family_configure(const struct site_facts *f, const struct site *next, json_t *config);

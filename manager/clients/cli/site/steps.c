@@ -476,7 +476,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_RENEW_AUTHORITY: return keys_renew_authority(run->request->authority, &run->warning, err);
 	case STEP_CERTIFICATE: return issue_certificate(run, role, err);
 	case STEP_ENROL: return enrol_roles(run, step->roles, err);
-	case STEP_ADDRESSES: return second_family_register(&run->site, run->facts, run->invitation, err);
+	case STEP_ADDRESSES: return membership_add_address(&run->site, run->facts, run->invitation, err);
 	case STEP_CONFIG: return write_config(run, role, err);
 	case STEP_TAKE_NICS: return pci_uplink_take(&run->site, role, err);
 	case STEP_BORROW_BIRD: return bird_unit_borrow(role, err);

@@ -310,4 +310,5 @@ SUITE_MAIN("gateway-set", a_router_that_is_heard_is_asked_once_a_second_in_each_
            without_any_default_route_the_last_router_is_kept_for_a_while_and_then_all_are_used,
            a_family_with_default_routes_of_its_own_follows_those, a_gateway_that_is_no_peer_any_more_only_has_to_answer,
            a_drained_leaf_is_left_unless_no_other_can_deliver,
-           a_family_with_default_routes_of_its_own_is_drained_by_those, each_of_the_most_gateways_can_be_the_last_one, a_drained_leaf_that_stops_is_in_maintenance_while_another_is_used)
+           a_family_with_default_routes_of_its_own_is_drained_by_those, each_of_the_most_gateways_can_be_the_last_one,
+           a_drained_leaf_that_stops_is_in_maintenance_while_another_is_used)

@@ -796,7 +796,8 @@ START_TEST(a_resolver_that_the_subnet_hides_is_reached_at_an_alias)
 		c.network->n_dns = 0;
 		fixture_change(&f, c);
 		memcpy(renewal + 28, web_mac(), MAC_BYTES);
-		const struct test_tuple to_agent = members_tuple(WEB, "10.0.0.5", DHCP_CLIENT_PORT, "169.254.0.1", DHCP_SERVER_PORT);
+		const struct test_tuple to_agent =
+			members_tuple(WEB, "10.0.0.5", DHCP_CLIENT_PORT, "169.254.0.1", DHCP_SERVER_PORT);
 		last = pass(WEB, test_udp(&to_agent, renewal, sizeof renewal));
 		ck_assert(answer_has("\x06\x08\xa9\xfe\x35\x06\xa9\xfe\x36\x06", 10) && answer_has("prod.internal", 13));
 	}

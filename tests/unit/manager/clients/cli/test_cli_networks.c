@@ -136,6 +136,8 @@ END_TEST
 START_TEST(vip_create_checks_its_backends_against_the_network)
 {
 	begin();
+	RUN(CREATE ",fd12::/64", 1, "no host has an IPv6 address");
+	RUN("ctl host set spare --address 10.9.0.9,2001:db8::9", 0, "");
 	RUN(CREATE ",fd12::/64 && ctl network create prod --tenant bank --subnet 10.0.0.0/24", 0, "created");
 	RUN("ctl vm start db1 host1 --network prod@shop --interface a && ctl vm start db1 host1 --network bank/prod "
 	    "--interface b && ctl vm start plain host1 --dip 10.1.1.11 --interface c",

@@ -475,4 +475,5 @@ SUITE_MAIN("join_rules", a_host_gets_the_prefixes_that_its_token_or_its_former_g
            a_token_falls_with_its_creator_and_is_not_restored, a_token_yields_nothing_that_another_machine_has,
            a_removed_name_returns_without_its_old_certificates_and_a_revoked_one_does_not,
            tokens_are_bounded_and_cleaned_away, uses_are_exact_in_every_order_of_joins_and_removals,
-           a_token_is_found_in_the_output_of_token_create, each_cut_and_each_typing_error_is_named, a_token_lets_a_member_add_its_second_family_and_change_no_address)
+           a_token_is_found_in_the_output_of_token_create, each_cut_and_each_typing_error_is_named,
+           a_token_lets_a_member_add_its_second_family_and_change_no_address)

@@ -1232,8 +1232,10 @@ START_TEST(a_prefix_that_several_muxes_miss_is_one_finding_about_its_host)
 	store_init(&state);
 	play_managers(1, 1, 1);
 	const struct node_list nodes = { 2, items };
-	ck_assert_int_eq(findings_make(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes }, &f), 0);
-	ck_assert_str_eq(list(&f), "prefix-unreached host host1: no route\nnetworks-unrouted prefix 198.18.0.0/15: no ping");
+	ck_assert_int_eq(
+		findings_make(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes }, &f), 0);
+	ck_assert_str_eq(list(&f),
+	                 "prefix-unreached host host1: no route\nnetworks-unrouted prefix 198.18.0.0/15: no ping");
 	findings_fini(&f);
 	store_fini(&state);
 }
@@ -1260,4 +1262,6 @@ SUITE_MAIN(
 	neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy, bgp_sessions_of_all_muxes_are_counted,
 	a_router_that_several_nodes_have_lost_is_one_finding,
 	a_router_that_reports_big_packets_is_quoted_once_and_no_link_is_blamed, the_screen_stays_short_with_20000_vips,
-	json_has_the_same_keys_with_and_without_a_leader, a_full_list_of_troubles_says_that_there_may_be_more, a_router_without_bgp_is_one_finding_and_one_note_if_it_was_drained, a_prefix_that_several_muxes_miss_is_one_finding_about_its_host)
+	json_has_the_same_keys_with_and_without_a_leader, a_full_list_of_troubles_says_that_there_may_be_more,
+	a_router_without_bgp_is_one_finding_and_one_note_if_it_was_drained,
+	a_prefix_that_several_muxes_miss_is_one_finding_about_its_host)

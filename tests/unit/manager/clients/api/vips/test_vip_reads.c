@@ -457,6 +457,7 @@ START_TEST(a_search_finds_each_kind_of_the_table_once)
 								 "locator-rest grant standing manager gateway join token ";
 	begin(4, false);
 	CHECK_RUN("ctl settings set networks.prefixes=100.64.0.0/16,fd00:a::/32", 0, "");
+	CHECK_RUN("ctl host set spare --address 192.168.9.9,2001:db8:77::9", 0, "");
 	run("network.put", JSON("{s:s, s:s, s:{s:[s, s]}}", "tenant", "shop", "network", "prod", "document", "subnets",
 	                        "172.20.3.0/24", "fd12::/64"));
 	CHECK_RUN("ctl vm start twin host00001 --interface tap-twin --dip 10.99.0.1", 0, "");
