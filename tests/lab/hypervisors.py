@@ -108,7 +108,11 @@ class OnHypervisors(unittest.TestCase):
 
     def wait_for_addresses(self, tenant, *wanted):
         """Each is "VM ADDRESS%NETWORK HOST STATE"."""
-        eventually(lambda: self.assertCountEqual(self.addresses(tenant), wanted) is None, f"the guests of {tenant} are as their orchestrator has them")
+        try:
+            eventually(lambda: self.assertCountEqual(self.addresses(tenant), wanted) is None, f"the guests of {tenant} are as their orchestrator has them")
+        except AssertionError as error:
+            error.add_note("".join(host.journal("--lines=15") for host in self.hosts))
+            raise
 
     def check_is_cut_off(self, host, port, run_in_guest):
         """The guest sends a datagram straight to its host, with the MAC address of its port. The host's counter must not see it."""
