@@ -103,8 +103,8 @@ class OnHypervisors(unittest.TestCase):
         eventually(lambda: self.assertRegex(self.first.anantactl("status", check=False).stdout, words) is None, f"status says {words}")
 
     def addresses(self, tenant):
-        rows = [re.sub(r"\(by .*?\)", "", line).split() for line in self.first.anantactl("dip", "list").stdout.splitlines()]
-        return [f"{row[2]} {row[0].split('@')[0]} {row[1]} {row[5]}" for row in rows if row and row[0].endswith(f"@{tenant}")]
+        vms = [vm for vm in self.first.ask("vm", "list") if vm["tenant"] == tenant]
+        return [f"{vm['vm']} {address.removesuffix(f'@{tenant}')} {vm['host']} {vm['state']}" for vm in vms for address in vm["addresses"]]
 
     def wait_for_addresses(self, tenant, *wanted):
         """Each is "VM ADDRESS%NETWORK HOST STATE"."""
