@@ -178,6 +178,7 @@ START_TEST(a_leader_with_a_gap_is_helped_by_the_others_or_says_that_its_answer_i
 	cluster_kill(&cluster, 2, SIGKILL);
 	CHECK_RUN("ctl snat lookup " BLOCK " --at $SHOP", 0, "nobody on record\nthe log reaches back to");
 	CHECK_RUN("ctl events --vip " VIP, 0, "warning: events between");
+	CHECK_RUN("ctl events --vip " VIP " --since $EARLY", 3, "warning: events between");
 	cluster_end(&cluster);
 }
 END_TEST

@@ -104,8 +104,10 @@ static enum status show_events(struct cli *cli, const char *operand)
 		if (has_to_follow)
 			follow(cli, args, page);
 	}
+	// Without a period, the caller has asked only for the events that are kept.
+	const bool has_gaps = json_given(page, "warnings") != nullptr && options_has(cli->options, "--since");
 	json_decref(page);
-	return status;
+	return status == STATUS_DONE && has_gaps ? STATUS_UNREACHABLE : status;
 }
 
 // clang-format off
