@@ -7,6 +7,7 @@
 
 #include "common/model/ip_addr.h"
 #include "common/model/settings.h"
+#include "common/packet/addr_handles.h"
 #include "common/packet/prefix_swap.h"
 #include "hostagent/core/config/route_table.h"
 
