@@ -99,7 +99,7 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 int cluster_state_replace(struct cluster_state *s, struct change *c)
 {
 	const bool is_dip = c->key.kind == OBJECT_DIP;
-	TRY(port_watch_note(s, c));
+	TRY(port_tracker_note(s, c));
 	if (audiences_note(s, c) != 0 || (is_dip && lease_digests_count_dip(s, &c->key.addr, -1) != 0))
 		return ERR_NO_MEMORY;
 	count_needs(s, &c->key, -1);
@@ -390,7 +390,7 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	r->lease_version = s->snat.version;
 	if (s->snat.is_broken)
 		return ERR_NO_MEMORY;
-	TRY(port_watch_collect(s, r->leases_changed, &r->port_uses));
+	TRY(port_tracker_collect(s, r->leases_changed, &r->port_uses));
 	return r->leases_changed ? lease_digests_follow(s, s->snat.version - 1) : 0;
 }
 
@@ -500,7 +500,7 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	else
 		apply_result_fini(&result);
 	audiences_end(&s->audiences);
-	port_watch_fini(&s->ports);
+	port_tracker_fini(&s->ports);
 	s->events.copies = nullptr;
 	progress_fini(&p);
 	return code;

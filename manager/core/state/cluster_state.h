@@ -33,7 +33,7 @@
 #include "manager/core/state/change_log.h"
 #include "manager/core/state/endpoint_states.h"
 #include "manager/core/state/events.h"
-#include "manager/core/state/port_watch.h"
+#include "manager/core/state/port_tracker.h"
 #include "manager/core/state/staging.h"
 #include "manager/core/state/vip_versions.h"
 
@@ -51,7 +51,7 @@ struct cluster_state {
 	struct snat_state snat;
 	struct name_table lease_digests; // derived (lease_digests.h)
 	struct event_ring events;
-	struct port_watch ports; // only while a command is applied
+	struct port_tracker ports; // only while a command is applied
 	struct vip_versions versions;
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had

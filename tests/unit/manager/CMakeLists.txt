@@ -73,7 +73,7 @@ ananta_test(manager-bindings PURE SOURCES core/trust/test_bindings.c DEPENDS tes
 ananta_test(manager-line-sort PURE SOURCES audit/test_line_sort.c DEPENDS manager_audit)
 ananta_test(manager-json-diff PURE SOURCES audit/test_json_diff.c DEPENDS manager_audit)
 ananta_test(manager-archive REAL SOURCES audit/test_archive.c DEPENDS test_objects manager_audit Threads::Threads)
-ananta_test(manager-port-watch PURE SOURCES core/state/test_port_watch.c DEPENDS test_objects)
+ananta_test(manager-port-tracker PURE SOURCES core/state/test_port_tracker.c DEPENDS test_objects)
 ananta_test(manager-audit REAL SOURCES audit/test_audit.c DEPENDS test_objects manager_audit Threads::Threads)
 ananta_test(manager-distribution PURE SOURCES core/distribution/test_distribution.c DEPENDS test_objects)
 ananta_test(manager-fanout PURE SOURCES core/distribution/test_fanout.c DEPENDS test_objects test_vips)

@@ -175,4 +175,4 @@ START_TEST(a_large_transaction_is_one_event)
 }
 END_TEST
 
-SUITE_MAIN("port_watch", the_reported_uses_add_up_to_the_holders_in_the_state, a_large_transaction_is_one_event)
+SUITE_MAIN("port_tracker", the_reported_uses_add_up_to_the_holders_in_the_state, a_large_transaction_is_one_event)

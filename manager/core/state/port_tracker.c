@@ -1,4 +1,4 @@
-#include "manager/core/state/port_watch.h"
+#include "manager/core/state/port_tracker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -30,12 +30,12 @@ struct port_note {
 	struct holding *was; // NULL: it had no ports, as most of the DIPs in a large change
 };
 
-void port_watch_fini(struct port_watch *w)
+void port_tracker_fini(struct port_tracker *w)
 {
 	for (uint32_t i = 0; i < w->n; i++)
 		memory_free(w->notes[i].was);
 	memory_free(w->notes);
-	*w = (struct port_watch){};
+	*w = (struct port_tracker){};
 }
 
 // ---- notes ----
@@ -85,7 +85,7 @@ static struct holding describe_dip(const struct cluster_state *s, const struct i
 }
 
 // `was` may be NULL.
-static int add_note(struct port_watch *w, const struct ip_addr *addr, bool is_of_vip, const struct holding *was)
+static int add_note(struct port_tracker *w, const struct ip_addr *addr, bool is_of_vip, const struct holding *was)
 {
 	struct port_note *notes = memory_grow(w->notes, w->n, &w->capacity, sizeof *notes);
 	if (notes == nullptr)
@@ -120,7 +120,7 @@ static int note_host(struct cluster_state *s, const struct change *c)
 	return 0;
 }
 
-int port_watch_note(struct cluster_state *s, const struct change *c)
+int port_tracker_note(struct cluster_state *s, const struct change *c)
 {
 	if (!s->ports.is_on)
 		return 0;
@@ -150,7 +150,7 @@ static int compare_notes(const void *a, const void *b)
 }
 
 // Sorts the notes, and keeps the first one of each address, which describes the state before the command.
-static void keep_first_notes(struct port_watch *w)
+static void keep_first_notes(struct port_tracker *w)
 {
 	uint32_t n = 0;
 	if (w->n > 0)
@@ -165,7 +165,7 @@ static void keep_first_notes(struct port_watch *w)
 }
 
 // Returns the earlier holding of a DIP or VIP that had ports and was changed by the command, or NULL.
-static const struct holding *lookup_note(const struct port_watch *w, const struct ip_addr *addr, bool is_of_vip)
+static const struct holding *lookup_note(const struct port_tracker *w, const struct ip_addr *addr, bool is_of_vip)
 {
 	const struct port_note key = { .addr = *addr, .is_of_vip = is_of_vip };
 	bool is_there = false;
@@ -241,7 +241,7 @@ static int append_changed_dips(const struct cluster_state *s, bool is_released, 
 	return 0;
 }
 
-int port_watch_collect(struct cluster_state *s, bool have_leases_changed, struct port_use_list *uses)
+int port_tracker_collect(struct cluster_state *s, bool have_leases_changed, struct port_use_list *uses)
 {
 	uint64_t at;
 	if (!s->ports.is_on)
