@@ -10,6 +10,7 @@ drain: { least: 1, most: 2592000 }
 after-drain: { words: ["keep", "close"] }
 when-all-down: { words: ["send", "refuse", "withdraw"] }
 when-no-endpoint: { words: ["drop", "refuse"] }
+connection-log: { words: ["none", "all"] }
 idle-tcp: { least: 10, most: 2592000 }
 idle-udp: { least: 10, most: 2592000 }
 idle-reset: { words: ["true", "false"] }
