@@ -180,7 +180,8 @@ static HOT_PATH bool whole_needs_flow(const struct agent *a, const struct packet
 	if (w->as_is)
 		return false;
 	if (a->config->network_of_port[w->port] != nullptr)
-		return packet_is_from_open_service(a, p);
+		return packet_is_from_open_service(a, p) &&
+		       !agent_config_translates_open(a->config, w->dip, packet_sender(a, p), packet_src(p));
 	if (!p->ip.is_ip6 && !a->config->may_be_inside[packet_src(p)[0]])
 		return false;
 	const struct addr_ref client = packet_sender(a, p);

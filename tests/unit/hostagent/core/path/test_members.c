@@ -393,6 +393,21 @@ START_TEST(an_open_service_sees_the_dip_and_may_only_answer)
 }
 END_TEST
 
+START_TEST(an_open_service_answers_a_member_that_has_asked_by_its_floating_ip_and_admits_nobody)
+{
+	for (int family = 0; begin(family); family++) {
+		struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
+		c.settings.translates_open = true;
+		fixture_change(&f, c);
+		fixture_change(&f, test_put_group("shop", "db", "out udp to anywhere"));
+		fixture_change(&f, test_put_policy(addr(DB_DIP), "shop", "db"));
+		EXPECT(DB, udp(DB, "10.0.0.6", 4000, RESOLVER, 53), UPLINK, FLOATING_IP, RESOLVER);
+		EXPECT(UPLINK, by_mux(DB_DIP, udp(UPLINK, RESOLVER, 53, FLOATING_IP, 4000)), DB, RESOLVER, "10.0.0.6");
+		EXPECT_DROP(UPLINK, by_mux(DB_DIP, udp(UPLINK, RESOLVER, 53, FLOATING_IP, 4001)), DROP_GROUP_IN);
+	}
+}
+END_TEST
+
 START_TEST(errors_arrive_with_private_addresses_and_cannot_be_forged_from_the_internet)
 {
 	for (int family = 0; begin(family); family++) {
@@ -807,6 +822,7 @@ END_TEST
 SUITE_MAIN("agent members", a_subnet_may_have_the_addresses_of_any_block,
            the_walls_of_members_come_with_the_first_one_and_outlast_updates, a_plain_vm_cannot_pass_for_a_member,
            a_floating_prefix_opens_no_network_to_its_vm, an_http_probe_names_the_private_address,
+           an_open_service_answers_a_member_that_has_asked_by_its_floating_ip_and_admits_nobody,
            members_of_one_network_see_private_addresses, a_member_cannot_name_a_dip, nobody_else_reaches_a_members_dip,
            a_private_vip_serves_only_the_members_of_its_network, a_backend_may_call_its_own_private_vip,
            a_public_vip_serves_no_dip_of_a_network_and_no_hidden_client,
