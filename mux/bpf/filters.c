@@ -35,7 +35,8 @@ static __always_inline bool mux_relays(const struct __sk_buff *skb, const struct
 	return skb->pkt_type == PACKET_HOST && is_relayed_address(words[0], words[1]);
 }
 
-// Only the agent knows all members that run on this machine. So its filter chooses first, and sends the rest to the mux.
+// Only the agent knows all members that run on this machine. So its filter chooses first, and sends the rest to the
+// mux.
 __noinline int relay_unless_local(struct __sk_buff *skb)
 {
 	const struct shared_summary *s = find_summary();

@@ -1,3 +1,8 @@
+// The agent's fixture (tests/unit/hostagent/fixture.h): host1 at 10.0.0.21, with the VMs 10.1.1.11 (vm0) and 10.1.1.12
+// (vm1). With `set ip6`, 2001:db8::a:b:c:d stands for a.b.c.d.
+//
+// A Fastpath message that reaches its recipient is `consumed`. Each message that the agent sends has its own `out`
+// line.
 #include <stdio.h>
 #include <string.h>
 

@@ -1,3 +1,9 @@
+// The mux's fixture:
+//
+//   mux1 10.0.0.31 (02:00:00:00:00:02)   gateway 10.0.0.1 (02:00:00:00:00:01)   MTU 1600
+//        2001:db8:f::31                          fe80::1
+//   VIP 203.0.113.10   tcp 80 -> 10.1.1.11      udp 53 -> 10.1.1.12
+//   VIP 203.0.113.20   no endpoint; ports 2048 to 2055 are leased to 10.1.1.13
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

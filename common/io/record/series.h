@@ -54,14 +54,16 @@ uint64_t series_prune(struct series *s, uint64_t now_s);
 // Returns false if there is no such line.
 bool series_find_last(const struct series *s, const char *text, char *buf, size_t size);
 
-// Returns the line at this offset of the file with this number, for the caller to free with free. Returns NULL if there is none.
+// Returns the line at this offset of the file with this number, for the caller to free with free. Returns NULL if there
+// is none.
 char *series_get_line(const struct series *s, uint64_t number, uint64_t offset);
 
 // Collects a page of the lines that a reader wants.
 struct series_reader {
 	bool (*is_wanted)(const char *line, size_t n, const void *user); // the line's n bytes end with its newline
 	const void *user;
-	// May be NULL. Returns the text that stands for a wanted line, which is then freed with free, or NULL to keep the line.
+	// May be NULL. Returns the text that stands for a wanted line, which is then freed with free, or NULL to keep the
+	// line.
 	char *(*expand)(const struct series *s, const char *line);
 	uint32_t n_share_ids; // for a set; 0: all shares are read
 	const uint32_t *share_ids;

@@ -1,4 +1,5 @@
-// Passes what the state machine does to the archive (manager/audit/archive.h), and hides from tenants what is not theirs.
+// Passes what the state machine does to the archive (manager/audit/archive.h), and hides from tenants what is not
+// theirs.
 #pragma once
 
 #include "manager/audit/archive.h"
@@ -16,7 +17,8 @@ struct archive_feed {
 void archive_feed_on_entry(struct archive_feed *f, const struct cluster_state *state,
                            const struct apply_result *result);
 
-// Archives the events of a snapshot or backup that has replaced the state, and notes the time that the archive has missed.
+// Archives the events of a snapshot or backup that has replaced the state, and notes the time that the archive has
+// missed.
 void archive_feed_on_restored(struct archive_feed *f, const struct cluster_state *state);
 
 // Returns the lines of a page that a tenant may see, for the caller to free. Returns NULL if out of memory.

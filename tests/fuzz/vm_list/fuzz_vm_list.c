@@ -1,4 +1,5 @@
-// Any JSON as an orchestrator's list. The agent must be able to read whatever is accepted, and a faulty VM frees nothing.
+// Any JSON as an orchestrator's list. The agent must be able to read whatever is accepted, and a faulty VM frees
+// nothing.
 #include "common/base/check.h"
 #include "common/base/scope.h"
 #include "manager/clients/api/addresses/vm_list_json.h"

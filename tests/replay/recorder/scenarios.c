@@ -1,5 +1,12 @@
 // Each story begins with the site of generator_populate. There vm0 to vm5 have 10.1.1.10 to 10.1.1.15, and run on
 // host1 to host3 in turn. 203.0.113.10 has vm0 and vm1, with a probe and SNAT, and 203.0.113.11 has vm1 and vm2.
+//
+//   random-SCHEMA-N, raises-N          seeded random commands at one schema, or across several raises, with refusals
+//                                      and snapshots
+//   backup-OLD-NEW, restore-OLD-NEW    a site at one schema, and the restore of its backup into a site at another
+//   founding-*, jump-*, early-value-*  the behaviours after each founding, raise and value of compatibility.release
+//   story-NAME-SCHEMA                  a rare case, just before and at the schema that changed it
+//   limit-*                            sites at a limit. The large ones have digests only at their end, or only results
 #include "tests/replay/recorder/scenarios.h"
 
 #include <stdcountof.h>

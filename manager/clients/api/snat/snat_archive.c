@@ -94,7 +94,8 @@ static const char *format_lease_key(const json_t *lease, uint64_t epoch, char ke
 	return key;
 }
 
-// A lease has several releases if its DIP has passed from VM to VM. The first one after at_ms names the VM of that time.
+// A lease has several releases if its DIP has passed from VM to VM. The first one after at_ms names the VM of that
+// time.
 static void take_lease_release(struct tracing *t, const json_t *line)
 {
 	char key[KEY_BYTES];
@@ -271,7 +272,8 @@ int snat_archive_complete(struct api_call *call, uint64_t at_ms, bool is_outside
 	TRY(archive_walk_run(&t.walk, call));
 	if (trace_port(&t, call, json_object_get(result, "leases")) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	// The replicated log has the leases since its own start, but no blocks. An address that is no VIP may have had some.
+	// The replicated log has the leases since its own start, but no blocks. An address that is no VIP may have had
+	// some.
 	const bool has_blocks = is_outside || call->leases.n_pools == 0;
 	const uint64_t logged_ms = has_blocks ? clock_ms(CLOCK_REALTIME) : call->leases.log_since_ms;
 	const uint64_t since_ms = archive_walk_complete_since_ms(&t.walk, nullptr, logged_ms);

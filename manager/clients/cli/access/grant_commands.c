@@ -53,7 +53,8 @@ const struct command grant_commands[] = {
 	{ "tenant", "list", READS, TOPIC_ACCESS, "list the tenants with their usage and quotas", "tenant list",
 	  .operation = "tenant.list",
 	  .columns = "TENANT <VIPS <MAX-VIPS <ENDPOINTS <MAX-ENDPOINTS <PORTS <MAX-PORTS <GROUPS <MAX-GROUPS <BYTES "
-	             "<MAX-MB ?<MAX-NETWORKS ?<MAX-ADDRESSES ?EXEMPT ?CONNECTION-LOG <HISTORY-BYTES <EVENTS <REQUESTS <DELAYED" },
+	             "<MAX-MB ?<MAX-NETWORKS ?<MAX-ADDRESSES ?EXEMPT ?CONNECTION-LOG <HISTORY-BYTES <EVENTS "
+	             "<REQUESTS <DELAYED" },
 	{ "tenant", "traffic", READS, TOPIC_ACCESS,
 	  "show each tenant's traffic for billing, and without options also the counters of its VIPs",
 	  "tenant traffic shop --month last --vms", .operation = "tenant.usage", .run = tenant_traffic_show,
