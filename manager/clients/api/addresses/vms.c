@@ -1,6 +1,7 @@
 // Operations on a whole VM, with all its addresses.
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/base/scope.h"
 #include "common/model/typed_addr.h"
 #include "common/model/value_text.h"
@@ -69,6 +70,7 @@ int addresses_fetch_vm(struct api_call *call, const json_t *args, struct addr_li
 static int submit_changes(struct api_call *call, const json_t *args, const struct change_list *changes,
                           const char *what, json_t **ret_result)
 {
+	CHECK(changes->n > 0 && changes->items != nullptr); // addresses_fetch_vm has found an address
 	const struct dip_info *first = store_lookup_address(&call->state, &changes->items[0].key.addr);
 	struct submission s = { .changes = *changes };
 	TRY(edit_submit(call, args, changes->items[0].key, &s));
