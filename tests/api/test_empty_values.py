@@ -38,7 +38,7 @@ MAY_BE_NULL = {
     "access.create": "ttl",
     "code.create": "name ttl",
 }
-MAY_BE_EMPTY = {"address.set": "tenant", "attachment.put": "tenant"}  # it clears the field
+MAY_BE_EMPTY = {"address.set": "tenant", "attachment.put": "tenant", "vm.put": "tenant"}  # it clears the field
 MAY_BE_EMPTY_IN_QUERY = ("dry_run", "preview")  # they change nothing
 
 

@@ -7,6 +7,7 @@ import unittest
 from bare_machines import POOL, Node, Segment
 from classes import long_tier
 from fabric_faults import all_faults
+from guide import commands_of, section
 from harness import Labs, eventually, lifecycle, topology
 
 
@@ -103,7 +104,9 @@ class SecondFamily(unittest.TestCase):
         eventually(lambda: "family-missing" in findings(), "status names the server without IPv6")
         self.assertNotEqual(app.run("ping", "-c3", "-W1", db.address6, check=False).returncode, 0)
 
-        join("--address", f"{second.address},{second.address6}")
+        [command] = commands_of(section("docs/guides/maintenance.md", "Add the second address family"))
+        token = re.search(r"ananta1-\S+", first.anantactl("token", "create", "--roles", "mux,agent").stdout)[0]
+        second.run(*command.script.replace("ananta1-...", token).split())
         self.assertIn("Nothing needs to change", join("--address", f"{second.address},{second.address6}").stdout)
         for server in first, second:
             self.assertEqual([first.ask(kind, "show", server.name)["address6"] for kind in ("mux", "host")], [server.address6] * 2)

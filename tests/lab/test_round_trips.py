@@ -63,6 +63,7 @@ ROUND_TRIPS = {
     "context create": ["anantactl context create alice | HOME=$PWD anantactl context import -f - && HOME=$PWD anantactl vip list"],
     "context show": ["anantactl vip list --managers $(anantactl context show -o json | jq -r '.managers | join(\",\")')"],
     "dip show": ["anantactl dip set 10.1.1.11 --groups $(anantactl dip show 10.1.1.11 -o json | jq -r '.groups | join(\",\")')"],
+    "vm show": ["anantactl dip show $(anantactl vm show vm1 -o json | jq -r '.addresses[0].dip')"],
     "mux show": ["anantactl mux set server1 --address $(anantactl mux show server1 -o json | jq -r '.address + \",\" + .address6')"],
     "host show": ["anantactl host set host1 --prefixes $(anantactl host show host1 -o json | jq -r '.grant.prefixes | join(\",\")') | grep unchanged"],
     # No command reads these.

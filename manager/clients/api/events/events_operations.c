@@ -124,8 +124,7 @@ static const struct operation operations[] = {
 const struct api_area events_area = {
 	.title = "Events",
 	.text = "The managers keep events for 90 days by default. A tenant sees those of its VIPs and groups, and those "
-	        "that say "
-			"that one of its backends, or the host of one, has failed, is drained or is back.",
+			"that say that one of its backends, or the host of one, has failed, is drained or is back.",
 	.operations = operations,
 	.shapes = shapes,
 };
