@@ -209,7 +209,7 @@ static void end_if_decided(struct prefix_probes *p, struct prefix_test *t)
 	}
 }
 
-static struct path_note make_probe(const struct prefix_probes *p, struct prefix_test *t, struct mono_time now)
+static struct path_note make_probe(struct prefix_probes *p, struct prefix_test *t, struct mono_time now)
 {
 	const bool is_ping = t->key.host[0] == '\0';
 	struct path_note probe = { .addr = pin_addr_from_ip6(t->probed.bytes),
@@ -218,6 +218,8 @@ static struct path_note make_probe(const struct prefix_probes *p, struct prefix_
 	probe.cookie |= is_ping ? PATH_COOKIE_OF_VIP : PATH_COOKIE_OF_DIP;
 	if (t->n_sent++ == 0)
 		t->began_us = now.us;
+	else
+		p->quiet_steps = PREFIX_PROBES_QUIET_STEPS;
 	t->awaits_host = !is_ping && (t->n_sent == FIRST_QUERY || t->n_sent == LAST_QUERY);
 	if (t->awaits_host) {
 		probe.next = probe.addr;
@@ -228,11 +230,19 @@ static struct path_note make_probe(const struct prefix_probes *p, struct prefix_
 	return probe;
 }
 
+static bool is_pass_due(const struct prefix_probes *p)
+{
+	return !p->is_scanning && p->prefix_idx >= p->prefixes.n && p->quiet_steps == 0 &&
+	       p->step - p->pass_began >= PREFIX_PROBES_PASS_STEPS;
+}
+
 uint32_t prefix_probes_step(struct prefix_probes *p, const struct store *store, struct mono_time now,
                             struct path_note ret_probes[PREFIX_PROBES_PER_STEP])
 {
 	struct prefix_test *due = &p->tests[++p->step % PREFIX_PROBES_RETRY_STEPS * PREFIX_PROBES_PER_STEP];
-	if (!p->is_scanning && p->prefix_idx >= p->prefixes.n && p->step - p->pass_began >= PREFIX_PROBES_PASS_STEPS)
+	if (p->quiet_steps > 0)
+		p->quiet_steps--;
+	if (is_pass_due(p))
 		begin_pass(p, store);
 	if (p->is_scanning)
 		scan_dips(p, store);

@@ -22,6 +22,9 @@ constexpr uint32_t PREFIX_PROBES_PER_STEP = 24;
 constexpr uint32_t PREFIX_PROBES_LOOKS = 1024;
 constexpr uint32_t PREFIX_PROBES_RETRY_STEPS = 5; // between two probes of one test
 constexpr uint32_t PREFIX_PROBES_PASS_STEPS = 20; // between the starts of two passes, at least
+// The pause after a lost probe, before the next pass. Routers limit the errors that they send to a mux, and
+// vip_probes.h needs those errors to find the VIPs that have no route.
+constexpr uint32_t PREFIX_PROBES_QUIET_STEPS = 80;
 
 enum prefix_verdict : uint8_t {
 	PREFIX_WELL, // or nothing is known
@@ -68,6 +71,7 @@ struct prefix_probes {
 	uint32_t step;
 	uint32_t pass;
 	uint32_t pass_began; // a step
+	uint32_t quiet_steps; // that are left before the next pass
 	bool is_scanning; // a pass first looks at all DIPs, and then tests all prefixes
 	struct ip_addr scanned; // the last DIP that it has looked at
 	uint32_t prefix_idx; // the next one to test

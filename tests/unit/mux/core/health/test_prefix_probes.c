@@ -4,7 +4,8 @@
 #include "tests/support/suite.h"
 #include "tests/support/vip_builder.h"
 
-constexpr uint32_t DECISIVE_STEPS = PREFIX_PROBES_PASS_STEPS + (PATH_PROBES_DECISIVE + 5) * PREFIX_PROBES_RETRY_STEPS;
+constexpr uint32_t DECISIVE_STEPS =
+	PREFIX_PROBES_QUIET_STEPS + 2 * (PATH_PROBES_DECISIVE + 5) * PREFIX_PROBES_RETRY_STEPS;
 
 static struct store store;
 static struct path_probes paths;
@@ -137,12 +138,23 @@ START_TEST(each_dip_gets_its_turn_and_a_closed_port_hides_no_fault)
 	closed = test_addr("10.1.1.11");
 	assert_lasting(PREFIX_WELL);
 	refused = (struct ip_prefix){ test_addr("10.1.1.12"), 32 };
-	run_steps(DECISIVE_STEPS + 3 * PREFIX_PROBES_PASS_STEPS);
+	run_steps(DECISIVE_STEPS + 3 * PREFIX_PROBES_QUIET_STEPS);
 	assert_lasting(PREFIX_UNREACHED);
 	ck_assert(ip_addr_equal(&find_fault()->tunnel_dst, &refused.addr));
 	refused.bits = 0;
 	run_steps(DECISIVE_STEPS);
 	assert_lasting(PREFIX_WELL);
+	end();
+}
+END_TEST
+
+// Each lost probe may cost one of the few errors that a router sends, about one in two seconds.
+START_TEST(probes_of_a_closed_port_leave_most_of_the_routers_errors_to_the_vips)
+{
+	begin();
+	closed = test_addr("10.1.1.11");
+	const uint32_t n_lost_in_a_minute = run_steps(60'000'000 / PATH_PROBES_STEP_US) / 2; // each is followed by a query
+	ck_assert(n_lost_in_a_minute > 0 && n_lost_in_a_minute <= 8);
 	end();
 }
 END_TEST
@@ -224,6 +236,7 @@ END_TEST
 
 SUITE_MAIN("prefix probes", a_prefix_that_answers_does_not_hide_another_of_its_host,
            each_dip_gets_its_turn_and_a_closed_port_hides_no_fault,
+           probes_of_a_closed_port_leave_most_of_the_routers_errors_to_the_vips,
            a_host_that_is_silent_or_does_not_know_the_query_gets_no_verdict,
            a_family_that_the_host_or_all_muxes_lack_is_named,
            lost_pings_to_the_networks_prefix_count_only_where_pings_are_known_to_pass,
