@@ -225,7 +225,7 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
         self.expect_traffic()
         for binaries in (self.before, self.today):
             self.assertIn(self.named, json.dumps(self.run_line("pool show default", binaries)))
-            self.assertIn(VIP, json.dumps(self.run_line(f"connection list --vip {VIP}", binaries)))
+            self.assertIn(VIP, json.dumps(self.run_line(f"connection list --vip {VIP} --limit 100", binaries)))
             self.assertEqual(self.run_line(f"explain {dip('vm1-1')} 10.0.0.1:22", binaries)["reason"], "infrastructure")
             self.assertEqual(self.run_line(f"explain {dip('vm1-1')} {CLIENT}:22", binaries)["reason"], "group_out")
             self.assertTrue(self.run_line("audit --since 1h", binaries))

@@ -134,7 +134,8 @@ def run(lab, line):
     if " ".join(words) in STREAMS:
         return first_document(lab.spawn("mgr1", *argv))
     done = lab.exec("mgr1", *argv, check=False)
-    if done.returncode not in (0, 4, 5):
+    lacks_a_node = done.returncode == 3 and "warning:" in done.stderr and done.stdout  # these labs have stopped nodes
+    if done.returncode not in (0, 4, 5) and not lacks_a_node:
         raise AssertionError(f"{line}: exit code {done.returncode}: {done.stderr.strip()}")
     return done.stdout
 

@@ -78,11 +78,14 @@ INTERPOSE(int, posix_fallocate, int fd, off_t offset, off_t n)
 	return REAL(posix_fallocate)(fd, offset, MIN(n, ALLOCATED_BYTES_MAX));
 }
 
-// A fork must copy the agent's flow table, so it stays in private memory. Only a boot restarts an agent.
+// A fork must copy the agent's flow table and its counters, so they stay in private memory. Only a boot restarts an
+// agent.
 INTERPOSE(void *, mmap, void *at, size_t n, int protection, int flags, int fd, off_t offset)
 {
 	if (flags == (MAP_SHARED | MAP_FIXED))
 		return at;
+	if (flags == MAP_SHARED && current_process != NULL && (protection & PROT_WRITE) != 0)
+		return REAL(mmap)(at, n, protection, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	return REAL(mmap)(at, n, protection, flags, fd, offset);
 }
 
