@@ -12,7 +12,7 @@ static int read_list(const struct options *o, struct message *request, struct er
 {
 	json_auto_t *root = nullptr;
 	if (o->n_files != 1)
-		return error_set(err, ERR_INVALID, "vm sync: takes one file");
+		return error_set(err, ERR_INVALID, "vm sync: one -f only");
 	if (options_get(o, "--agent-socket")[0] != '/')
 		return error_set(err, ERR_INVALID, "--agent-socket: must be an absolute path");
 	TRY(json_read_file(o->files[0], VM_LIST_TEXT_MAX_BYTES, &root, err));

@@ -443,7 +443,7 @@ START_TEST(a_name_of_several_addresses_needs_something_that_tells_them_apart)
 	CHECK_RUN("ctl vm start shop/web1 host1 --dip fd00:1::11 --interface vm1", 0, "attached");
 	CHECK_RUN("ctl vm start shop/web1 host1 --dip 10.1.1.13 --interface vm1", 0, "attached");
 	CHECK_RUN("ctl dip set shop/web1 --groups ssh", 2, "10.1.1.11", "10.1.1.13");
-	CHECK_RUN("ctl vm stop shop/web1 host1", 2, "10.1.1.11", "10.1.1.13");
+	CHECK_RUN("ctl vm stop shop/web1 host1", 0, "10.1.1.11", "10.1.1.13", "fd00:1::11"); // the whole VM stops
 	end();
 }
 END_TEST

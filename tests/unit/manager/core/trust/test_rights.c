@@ -368,7 +368,7 @@ START_TEST(each_host_gets_its_own_key_and_muxes_learn_whose_the_dips_are)
 	for (int i = 0; i < 3; i++) {
 		update(&d[i], &held[i]);
 		ck_assert_uint_eq(held[i].grants.n, 0);
-		ck_assert_uint_eq(held[i].standings.n, 1);
+		ck_assert_uint_eq(held[i].standings.n, i == 0 ? 2 : 1); // a restore takes revocations from the muxes
 	}
 	ck_assert_uint_eq(held[0].dips.n, 2);
 	ck_assert_str_eq((const char *)held[0].keys.other.node.bytes, "secret of muxes");
