@@ -312,8 +312,11 @@ static void begin_site(void)
 	ALLOWED(say("", "schema 17"));
 	ALLOWED(say("", "cluster 7"));
 	state.store.cluster.began_owned = true;
-	ALLOWED(put(OPERATOR, put_routing_host("host1", "10.9.0.21")));
-	ALLOWED(put(OPERATOR, put_routing_host("host2", "10.9.0.22")));
+	for (uint32_t i = 0; i < 2; i++) {
+		struct change host = put_routing_host(i == 0 ? "host1" : "host2", i == 0 ? "10.9.0.21" : "10.9.0.22");
+		host.node.addr6 = test_addr(i == 0 ? "2001:db8::21" : "2001:db8::22");
+		ALLOWED(put(OPERATOR, host));
+	}
 	ALLOWED(put(OPERATOR, settings));
 	ALLOWED(put(OPERATOR, put_network("shop", "prod", "10.0.0.0/24 fd12::/64")));
 	ALLOWED(put(OPERATOR, grant_of(agents[0], nullptr, "10.1.1.0/24", nullptr, 0)));

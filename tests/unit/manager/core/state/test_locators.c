@@ -371,6 +371,9 @@ START_TEST(networks_prefixes_keeps_a_share_for_each_tenant)
 {
 	begin_with_guarantees("10.1.1.0/24");
 	ALLOWED(put(OPERATOR, delete_network("bank", "prod")));
+	struct change host = put_routing_host("host3", "10.9.0.23");
+	host.node.addr6 = test_addr("2001:db8::23"); // IPv6 subnets need a host of their family
+	ALLOWED(put(OPERATOR, host));
 	struct change c = put_prefixes("198.18.0.0/15 fd00:a::/62");
 	ALLOWED(put(OPERATOR, c));
 	ALLOWED(put(OPERATOR, grant_of("tenant/blog", "blog", nullptr, nullptr, GRANT_NETWORKS)));
