@@ -4,6 +4,7 @@
 #pragma once
 
 #include "hostagent/bpf/records.h"
+#include "hostagent/bpf/usage.h"
 
 // The reports come in passes over the table, the most important ones first, since a flood may leave too many.
 // A cursor stops in the two passes that begin with END.

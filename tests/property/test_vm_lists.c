@@ -31,9 +31,11 @@ static const char *const agents[N_HOSTS] = { "agent/host1", "agent/host2" };
 static uint16_t last_number;
 static uint32_t n_freed, n_migrated, n_stale;
 
+static unsigned seed;
+
 static int pick(int n)
 {
-	return rand() % n;
+	return rand_r(&seed) % n;
 }
 
 // ---- lists ----
@@ -333,7 +335,7 @@ static void begin_site(void)
 
 START_TEST(the_next_lists_mend_whatever_the_hosts_have_missed)
 {
-	srand(test_seed());
+	seed = test_seed();
 	for (int round = 0; round < 30; round++) {
 		last_number = 0;
 		begin_site();

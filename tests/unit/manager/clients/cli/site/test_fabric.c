@@ -1,5 +1,3 @@
-#include <stdcountof.h>
-
 // From the options for a fabric to a plan and a configuration.
 #include <stdcountof.h>
 
