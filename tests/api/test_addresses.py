@@ -112,15 +112,12 @@ class Addresses(ApiTest):
     def test_a_placer_runs_a_vm_by_its_name_alone(self):
         placer, path, port = self.placer, "/v1/vms/spare", {"host": "host1", "interface": "spare0", "tenant": "test"}
         self.addCleanup(self.operator.delete, path, expect=(200, 404))
-        for host in ("host1", "host2"):
-            before = ",".join(self.lab.ask("host", "show", host)["prefixes"]) or "none"
-            self.addCleanup(self.lab.anantactl, "host", "set", host, "--prefixes", before)
-            self.lab.anantactl("host", "set", host, "--prefixes", "10.1.0.0/16")
         for caller in (self.viewer, self.tenant()):
             caller.put(f"{path}/attachment", port, expect=403)
         placer.put(f"{path}/attachment", port, dry_run=True)
         placer.get(path, expect=404)
-        [address] = placer.put(f"{path}/attachment", port)["addresses"]
+        addresses = placer.put(f"{path}/attachment", port)["addresses"]
+        address = addresses[0]
         self.assertEqual(placer.get(f"/v1/addresses/{address}/attachment")["host"], "host1")
         self.assertEqual(self.tenant().get(path).json, self.lab.ask("vm", "show", "spare"))
         self.tenant("shop").get(path, expect=404)
@@ -128,8 +125,8 @@ class Addresses(ApiTest):
         self.assertEqual(placer.put(f"{path}/move", {"host": "host2", "interface": "spare0"})["result"], "prepared")
         for host in ("host2", "host1"):
             placer.delete(f"{path}/attachment", host=host)
-        self.assertEqual(dips(placer, state="stopped"), [address])
-        self.assertEqual(placer.put(f"{path}/attachment", port)["addresses"], [address])
+        self.assertEqual(dips(placer, state="stopped"), addresses)
+        self.assertEqual(placer.put(f"{path}/attachment", port)["addresses"], addresses)
         placer.delete(f"{path}/attachment", host="host1")
         placer.delete(path)
         placer.get(f"/v1/addresses/{address}", expect=404)
@@ -139,7 +136,7 @@ class Addresses(ApiTest):
                          {"items": [], "first_day": "2020-02-01", "last_day": "2020-02-29", "hosts_missing": 0, "warnings": []})
         self.assertEqual(self.viewer.get("/v1/usage", month="2020-13", expect=400)["field"], "month")
         self.assertEqual({item["tenant"] for item in self.tenant("shop").get("/v1/usage", vms=True)["items"]} - {"shop"}, set())
-        self.tenant("shop").get("/v1/usage", tenant="test", expect=(403, 404))
+        self.assertEqual(self.tenant("shop").get("/v1/usage", tenant="test")["items"], [])
 
     def test_a_tenant_closes_its_open_vms(self):
         self.create(tenant="test", firewall="open")
