@@ -45,6 +45,12 @@ static void begin(void)
 	begin_with_hosts(100);
 }
 
+// The manager's own backup may hold another view at any time.
+static uint32_t count_readers_views(void)
+{
+	return machine->n_views - machine->n_saving;
+}
+
 static void run_for_a_tick(void)
 {
 	const uint64_t until_ms = uv_now(&m.loop) + 500;
@@ -133,14 +139,14 @@ START_TEST(a_slow_reader_gets_the_state_of_one_moment)
 	struct reader r;
 	begin();
 	ask(&r, "operator/test", MESSAGE_STATE_REQUEST, true);
-	RUN_UNTIL(&m.loop, machine->n_views == 1);
+	RUN_UNTIL(&m.loop, count_readers_views() == 1);
 	const uint64_t version = machine->state.store.version;
 	inner_manager_commit(&m, "-vip " LAST_VIP);
 	inner_manager_pass_ms(STREAM_STALL_MS / 3);
 	run_for_a_tick();
-	ck_assert_uint_eq(machine->n_views, 1);
+	ck_assert_uint_eq(count_readers_views(), 1);
 	resume(&r);
-	RUN_UNTIL(&m.loop, r.is_done && machine->n_views == 0);
+	RUN_UNTIL(&m.loop, r.is_done && count_readers_views() == 0);
 	ck_assert_uint_eq(r.store.version, version);
 	ck_assert_uint_eq(r.store.vips.n, cloud_n_vips(&cloud) + 1);
 	ck_assert_uint_eq(r.store.policies.n, cloud_n_vms(&cloud));
@@ -156,7 +162,7 @@ START_TEST(stuck_readers_lose_their_views_to_one_that_waits)
 	begin();
 	for (uint32_t i = 0; i < STREAM_READERS_MAX; i++)
 		ask(&stuck[i], "operator/test", MESSAGE_STATE_REQUEST, true);
-	RUN_UNTIL(&m.loop, machine->n_views == STREAM_READERS_MAX);
+	RUN_UNTIL(&m.loop, count_readers_views() == STREAM_READERS_MAX);
 	ask(&next, "operator/test", MESSAGE_STATE_REQUEST, false);
 	RUN_UNTIL(&m.loop, next.n_parts > 0); // it is told to wait
 	ck_assert(!next.store.has_cluster);
@@ -188,7 +194,7 @@ START_TEST(a_tenant_that_gets_an_address_meanwhile_sees_nothing_of_its_last_owne
 	                 0);
 	ck_assert_int_eq(store_apply(&machine->state.store, &put), 0);
 	ask(&r, "tenant/blog", MESSAGE_STATE_REQUEST, false);
-	RUN_UNTIL(&m.loop, machine->n_views == 1);
+	RUN_UNTIL(&m.loop, count_readers_views() == 1);
 	inner_manager_commit(&m, "-vip " LAST_VIP);
 	inner_manager_commit(&m, "vip " LAST_VIP " blog web tcp 80 10.2.1.12:8080");
 	RUN_UNTIL(&m.loop, r.is_done);
@@ -212,7 +218,7 @@ enum { N_MUXES = sizeof muxes / sizeof *muxes };
 
 static bool muxes_have_all(void)
 {
-	CHECK(machine->n_views <= STREAM_MUXES_MAX);
+	CHECK(count_readers_views() <= STREAM_MUXES_MAX);
 	for (uint32_t i = 0; i < N_MUXES; i++)
 		if (muxes[i].store.version != machine->state.store.version)
 			return false;
@@ -265,7 +271,7 @@ START_TEST(a_mux_that_needs_all_leases_gets_its_delta_in_slices_of_the_same_stre
 	struct test_node *mux = &muxes[0];
 	begin_empty();
 	test_node_begin(mux, &m.loop, &m.cluster, ROLE_MUX, "mux1", "10.0.0.31");
-	RUN_UNTIL(&m.loop, mux->n_snapshots == 1 && machine->n_views == 0);
+	RUN_UNTIL(&m.loop, mux->n_snapshots == 1 && count_readers_views() == 0);
 	for (uint32_t i = 0; i < N_VIPS; i++) {
 		char text[96];
 		(void)text_format(text, sizeof text, "vip 198.18.%u.%u shop web tcp 80 10.2.1.11:%u", i / 200, 1 + i % 200,
@@ -320,11 +326,11 @@ START_TEST(a_backup_is_made_and_restored_beside_the_loop)
 	inner_manager_hold_commands(true);
 	const uint64_t digest = digest_by_list();
 	ask(&r, "viewer/test", MESSAGE_CLUSTER_REQUEST, false);
-	RUN_UNTIL(&m.loop, r.is_done && machine->n_views == 0);
+	RUN_UNTIL(&m.loop, r.is_done && count_readers_views() == 0);
 	ck_assert_uint_eq(r.digest, digest);
 	end_reader(&r);
 	ask(&r, "operator/test", MESSAGE_BACKUP_REQUEST, true);
-	RUN_UNTIL(&m.loop, machine->n_views == 1);
+	RUN_UNTIL(&m.loop, count_readers_views() == 1);
 	inner_manager_commit(&m, "-vip " LAST_VIP);
 	resume(&r);
 	RUN_UNTIL(&m.loop, r.is_done);
